@@ -1,4 +1,6 @@
+import ArgumentParser
 import Glibc
+import ToolArguments
 
 /// The raw argument bytes and the signal mask that this process was started with.
 enum RawArguments {
@@ -7,10 +9,7 @@ enum RawArguments {
 
     /// The command to run, which is everything after the first `--`. It is kept as bytes because arguments need not be
     /// valid text.
-    static var command: [[CChar]] {
-        (0..<Int(CommandLine.argc)).compactMap { CommandLine.unsafeArgv[$0] }.drop { strcmp($0, "--") != 0 }.dropFirst()
-            .map { Array(UnsafeBufferPointer(start: $0, count: strlen($0) + 1)) }
-    }
+    static var command: [[CChar]] { Array(ProcessArguments.bytes.drop { strcmp($0, "--") != 0 }.dropFirst()) }
 
     /// Returns the arguments to pass to ArgumentParser. The command to run is reduced to its name, because parsing time
     /// is quadratic in the number of arguments.
@@ -19,5 +18,16 @@ enum RawArguments {
             return arguments
         }
         return Array(arguments.prefix(end + 2))
+    }
+
+    /// Throws if the shell has split the value of `--once-per`. It may also have replaced each `*` with file names, so the
+    /// parser would complain about the lock's path.
+    static func rejectUnquotedCronExpression(in arguments: [String]) throws {
+        let rest = arguments.prefix { $0 != "--" }.drop { $0 != "--once-per" && !$0.hasPrefix("--once-per=") }
+        let words = rest.dropFirst(rest.first == "--once-per" ? 2 : 1).prefix {
+            !$0.hasPrefix("-") && !$0.hasPrefix("/")
+        }
+        guard arguments.first == "run", words.count >= 4 else { return }
+        throw ValidationError("put the cron expression in quotes, as in --once-per '0 6 * * *'")
     }
 }

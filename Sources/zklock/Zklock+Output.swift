@@ -45,7 +45,7 @@ extension Zklock {
         let status = exitCode(for: error)
         var text = fullMessage(for: error)
         if status.isSuccess {
-            if CommandLine.arguments.dropFirst().first?.hasPrefix("--generate-completion-script") == true {
+            if ProcessArguments.text.first?.hasPrefix("--generate-completion-script") == true {
                 text = Completions.withCommands(text)
             }
             if !text.isEmpty { writeOutput(text + "\n") }

@@ -40,7 +40,11 @@ struct Zklock: ParsableCommand {
         _ = RawArguments.originalMask
         HeldByEnclosingProcess.set(NestedLock.all.map(\.node))
         do {
-            try start(command(for: RawArguments.argumentsToParse(Array(CommandLine.arguments.dropFirst()))))
+            // Without this check, zklock would print its help and exit with 0.
+            guard !ProcessArguments.bytes.isEmpty else {
+                throw ZklockError("cannot read the command line: check that /proc is mounted")
+            }
+            try start(command(for: RawArguments.argumentsToParse(ProcessArguments.text)))
         } catch {
             terminate(with: error)
         }
@@ -54,6 +58,7 @@ struct Zklock: ParsableCommand {
     private static func command(for arguments: [String]) throws -> any ParsableCommand {
         let subcommand = configuration.subcommands.first { $0.configuration.commandName == arguments.first }
         if let command = try? subcommand?.parseAsRoot(Array(arguments.dropFirst())) { return command }
+        try RawArguments.rejectUnquotedCronExpression(in: arguments)
         return try parseAsRoot(arguments)
     }
 

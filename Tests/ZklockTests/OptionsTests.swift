@@ -41,6 +41,15 @@ import ZooKeeper
             (["run", "--skip-exit-code", "1", "/x", "--", "ls"], "needs --once-per"),
             (["job", "run", "--period", "2027-02-30T02:00:00Z", "/x"], "date and time, such as"),
             (["job", "run", "--period", "yesterday", "/x"], "date and time, such as"),
+            (["job", "run", "--period", "20270131", "/x"], "ZKLOCK_PERIOD_START"),
+            (["job", "run", "--period", "2027-02-30", "/x"], "a date such as"),
+            (["run", "--once-per", "0 0 31 2 *", "/x", "--", "ls"], "only on request, omit --once-per"),
+            (["run", "--once-per", "*/5", "/x", "--", "ls"], "in quotes"),
+            (["run", "--once-per", "TZ=Berlin @daily", "/x", "--", "ls"], "no such time zone"),
+            (
+                ["run", "--once-per", "TZ=UTC @daily", "--time-zone", "Asia/Tokyo", "/x", "--", "ls"],
+                "remove --time-zone"
+            ),
             (["run", "--once-per", "0", "/x", "--", "ls"], "at least 1s"),
             (["run", "--once-per", "1.5s", "/x", "--", "ls"], "whole number"),
             (["run", "--once-per", "1h", "--permits", "2", "/x", "--", "ls"], "remove --permits"),

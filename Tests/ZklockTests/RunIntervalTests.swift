@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Testing
+import ZooKeeperLocks
 
 @testable import zklock
 
@@ -27,6 +28,26 @@ import Testing
                 }
             }
             #expect(Environment["TZ"] == zoneBefore)
+        }
+    }
+
+    @Test func dateStandsForThePeriodThatStartsOnIt() async {
+        await #expect(processExitsWith: .success) {
+            // 5 January 2027 is a Tuesday.
+            let cases: [(summary: String, start: String?)] = [
+                ("every day in Pacific/Kiritimati", "2027-01-04T10:00:00Z"),
+                ("every day in Pacific/Honolulu", "2027-01-05T10:00:00Z"),
+                ("every week in UTC", "2027-01-04T00:00:00Z"), ("every 1d", "2027-01-05T00:00:00Z"),
+                ("daily at 23:30 in America/New_York", "2027-01-06T04:30:00Z"),
+                (#"cron "0 6 * * *" in Asia/Tokyo"#, "2027-01-04T21:00:00Z"),
+                (#"cron "0 6 * * mon" in UTC"#, "2027-01-04T06:00:00Z"),
+                (#"cron "0 0,18 * * *" in UTC"#, nil), ("every 1h", nil), ("every 0s", nil),
+                ("a sequence of dates", nil), ("every day in Nowhere", nil), ("", nil),
+            ]
+            let date = try PeriodArgument(argument: "2027-01-05")
+            for (summary, start) in cases {
+                #expect((try? date.time(in: RunSchedule(summary: summary)))?.timestamp == start, "\(summary)")
+            }
         }
     }
 }

@@ -66,6 +66,7 @@ struct JobShowCommand: AsyncParsableCommand {
     func run() async throws {
         let status = try await job.withJob("show") { _, status in status }
         Zklock.writeOutput(json ? JobText.line(status, at: job.path).text + "\n" : JobText.page(status, at: job.path))
+        if !json { HiddenPeriods.messages(status).forEach(job.report) }
     }
 }
 

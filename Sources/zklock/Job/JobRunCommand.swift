@@ -41,34 +41,28 @@ struct JobRunCommand: CleansUp {
 
     @Option(
         help: .init(
-            "The scheduled time of the period to run, from `zklock job show` (default: the current period).",
+            "The scheduled time or the date of the period to run, from `zklock job show` (default: the current period).",
             valueName: "time"),
-        transform: Self.time)
-    var period: Date?
+        transform: PeriodArgument.init(argument:))
+    var period: PeriodArgument?
 
     @OptionGroup var user: UserOption
-
-    static func time(_ text: String) throws -> Date {
-        // The parser would turn 30 February into a day in March.
-        let midnight = text.prefix(10) + "T00:00:00Z"
-        let isDay = (try? Date(String(midnight), strategy: .iso8601))?.milliseconds.timestamp == String(midnight)
-        guard isDay, let date = try? Date(text, strategy: .iso8601) else {
-            throw ValidationError(
-                "use an existing date and time, such as 2027-01-31T02:00:00Z or 2027-01-31T03:00:00+01:00")
-        }
-        return date
-    }
 
     func validate() throws {
         guard timeout != .zero else { throw ValidationError("--timeout must be greater than 0") }
     }
 
     func run() async throws {
-        let status = try await job.withJob("run") { try await request($0, $1) }
+        var schedule: RunSchedule?
+        if case .date = period {
+            schedule = try await job.withJob("run") { $1.schedule }.flatMap(RunSchedule.init(summary:))
+        }
+        let time = try period.map { Date(milliseconds: try $0.time(in: schedule)) }
+        let status = try await job.withJob("run") { try await request(time, $0, $1) }
         if status != 0 { throw ExitCode(status) }
     }
 
-    private func request(_ control: JobControl, _ status: JobStatus) async throws -> Int32 {
+    private func request(_ period: Date?, _ control: JobControl, _ status: JobStatus) async throws -> Int32 {
         guard !status.isExternal else {
             throw ZklockError(
                 "\(job.path): only zklock run --once-per runs this job, so no instance could receive a request: "

@@ -6,6 +6,8 @@ struct JobAttempt: Sendable {
     fileprivate let ledger: JobLedger
     fileprivate let attempt: JobLedger.Attempt
     let lease: Lease
+    /// The decision to start the attempt.
+    let outcome: Firing.Outcome
 
     /// Waits until an operator stops the attempt, and returns who did so and why, or `nil` if the client closes first.
     func waitForStop() async -> String? { await ledger.waitForStop(of: attempt) }
@@ -24,24 +26,21 @@ struct JobAttempt: Sendable {
 }
 
 extension RunPlan {
-    /// Returns why the command must not run in its `--once-per` period, if that is known without the lock.
-    func skip(_ client: ZooKeeperClient) async -> ExternalPeriod.Skip? {
-        guard let period else { return nil }
+    /// Returns the outcome of a `--once-per` run whose command must not start, if that is known without the lock.
+    func skip(_ client: ZooKeeperClient) async -> Firing.Outcome? {
         // Ignore errors here. The job is read again under the lock, which reports them.
-        return try? await ledger(client).skip(for: period)
+        guard let firing, let outcome = try? await ledger(client).outcome(of: firing) else { return nil }
+        return outcome.verdict == .run ? nil : outcome
     }
 
     /// Records the start of an attempt unless the period must be skipped, and returns the event that reports the result.
-    func beginAttempt(for period: ExternalPeriod, _ client: ZooKeeperClient, holding lease: Lease) async
-        -> LockedRun.Event
-    {
+    func beginAttempt(for firing: Firing, _ client: ZooKeeperClient, holding lease: Lease) async -> LockedRun.Event {
         do {
             let ledger = try ledger(client)
-            return switch try await ledger.begin(period, holding: lease) {
-            case .began(let attempt):
-                .attemptBegan(.success(JobAttempt(ledger: ledger, attempt: attempt, lease: lease)), lease)
-            case .skipped(let skip): .periodSkipped(skip)
-            }
+            let (outcome, attempt) = try await ledger.begin(firing, holding: lease)
+            guard let attempt else { return .periodSkipped(outcome) }
+            return .attemptBegan(
+                .success(JobAttempt(ledger: ledger, attempt: attempt, lease: lease, outcome: outcome)), lease)
         } catch {
             return .attemptBegan(.failure(error), lease)
         }

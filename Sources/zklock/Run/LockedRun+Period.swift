@@ -2,51 +2,53 @@ import Glibc
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The steps of `--once-per` before and after the command. Both run while the lock is held.
+/// The steps of `--once-per` before and after the command.
 extension LockedRun {
     /// How long to wait for the record of a failure, or for any record after a termination signal.
     private static let shortRecordTimeout = Duration.seconds(2)
+    /// How long the holder of the lock has to record its attempt, before a conflict is reported as a missed period.
+    private static let conflictTimeout = Duration.seconds(5)
 
     /// Records the start of an attempt in a separate task, so that signals are still handled during an outage.
-    mutating func beginAttempt(for period: ExternalPeriod, _ client: ZooKeeperClient, holding lease: Lease) {
+    mutating func beginAttempt(for firing: Firing, _ client: ZooKeeperClient, holding lease: Lease) {
         isBeginningAttempt = true
         waiter = Task { [plan, continuation] in
-            continuation.yield(await plan.beginAttempt(for: period, client, holding: lease))
+            continuation.yield(await plan.beginAttempt(for: firing, client, holding: lease))
         }
     }
 
     /// Ends the run without starting the command.
-    func skipPeriod(_ skip: ExternalPeriod.Skip) -> RunOutcome {
+    func skipPeriod(_ outcome: Firing.Outcome) -> RunOutcome {
         if let interruption { return RunOutcome(signal: interruption) }
-        let start = plan.period?.times.lowerBound.timestamp ?? ""
-        let reason: String
-        switch skip {
-        case .complete where plan.period?.requester != nil:
-            reporter.error("\(plan.path): the period of \(start) has already succeeded, so the command was not started")
-            return .exit(plan.skipExitCode ?? 0)
-        case .complete:
-            // Print nothing by default, because cron emails any output.
-            reporter.detail("\(plan.path): the current period is complete, so the command was not started")
-            return .exit(plan.skipExitCode ?? 0)
-        case .paused(let pause): reason = "the job was \(JobText.describe(pause)); to end that, use zklock job resume"
-        case .stopped(let summary):
-            reason = "this period's run was \(summary ?? "stopped"); to repeat it, add --period \(start)"
-        case .overtaken(let start, let warning):
-            reason = warning ?? "its period did not succeed, but the period of \(start.timestamp) has already begun"
-        }
-        reporter.error("\(plan.path): the command was not started: \(reason)")
+        report(outcome)
+        return .exit(plan.skipExitCode ?? (outcome.verdict == .complete ? 0 : ExitStatus.skipped.rawValue))
+    }
+
+    /// Ends a run with `--conflict-exit-code 0` that could not acquire the lock. That option assumes that the holder runs
+    /// this period, which is checked here.
+    func skipAfterConflict(_ firing: Firing, _ ledger: JobLedger, conflict: String) async -> RunOutcome {
+        waiter?.cancel()
+        let outcome = await ledger.outcome(ofConflict: firing, within: Self.conflictTimeout)
+        report(outcome, conflict: conflict)
+        guard case .blocked(_, isRepeat: true) = outcome.verdict else { return .exit(0) }
         return .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
     }
 
-    /// `--conflict-exit-code 0` assumes that the holder runs this period. This reports a holder that repeats another one.
-    func skipBecauseOfRepeat() async -> RunOutcome? {
-        guard plan.conflictExitCode == 0, let period = plan.period, let client, client.state == .connected,
-            let other = try? await plan.ledger(client).repeatedPeriod(otherThan: period)
-        else { return nil }
-        reporter.error(
-            "\(plan.path): the command was not started, because the period of \(other.timestamp) is being repeated; "
-                + "when that has ended, run it with --period \(period.times.lowerBound.timestamp)")
-        return .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
+    /// A user who has named a period always gets a message.
+    private func report(_ outcome: Firing.Outcome, conflict: String? = nil) {
+        guard let firing = plan.firing else { return }
+        let line = "\(plan.path): \(FiringText(firing: firing).line(for: outcome, conflict: conflict))"
+        if outcome.isSilent, firing.requester == nil { reporter.detail(line) } else { reporter.error(line) }
+    }
+
+    /// Reports the two ways in which a period can fail without another message: a failed command, and a signal before it.
+    func reportUnfinishedPeriod() {
+        guard let text = plan.firing.map(FiringText.init), stopReason == nil else { return }
+        if let commandStatus {
+            if commandStatus.exitCode != 0 { reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))") }
+        } else if let interruption {
+            reporter.error("\(plan.path): \(text.line(forInterruption: interruption))")
+        }
     }
 
     mutating func handleAttempt(_ result: Result<JobAttempt, any Error>, _ lease: Lease) async -> RunOutcome? {
@@ -55,9 +57,7 @@ extension LockedRun {
         case .success(let attempt):
             self.attempt = attempt
             guard lease.isHeld else { return await handleGuardianReport(.notStarted) }
-            if let period = plan.period, period.requester != nil {
-                reporter.error("\(plan.path): running the period of \(period.times.lowerBound.timestamp)")
-            }
+            report(attempt.outcome)
             await startCommand(lease)
             return nil
         case .failure(let error):

@@ -18,8 +18,8 @@ extension LockedRun {
         reporter.clear()
         // A termination signal arrived before the grant, so do not start the command.
         if let interruption { return RunOutcome(signal: interruption) }
-        if let period = plan.period, let client {
-            beginAttempt(for: period, client, holding: lease)
+        if let firing = plan.firing, let client {
+            beginAttempt(for: firing, client, holding: lease)
         } else {
             await startCommand(lease)
         }
@@ -50,7 +50,7 @@ extension LockedRun {
                 stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll,
                 // Without these options, zklock exits with the command anyway and does not need the reports.
                 reportsTerminalSignals: plan.isElection || plan.holdFor != nil,
-                periodStart: plan.period.map { $0.times.lowerBound / 1000 },
+                periodStart: plan.firing.map { $0.period.times.lowerBound / 1000 },
                 otherNodes: lease.nodes.dropFirst().map(\.string)),
             with: lease, every: timeout / 40)
     }
@@ -140,6 +140,7 @@ extension LockedRun {
                 reporter.error("cannot kill \(left) of the command's processes; they may keep running without the lock")
             }
             let status = WaitStatus(status)
+            commandStatus = status
             reporter.detail("the command exited with status \(status.exitCode)")
             // A SIGINT sent by zklock did not come from the terminal, so it must not interrupt the rest of the job.
             let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT

@@ -170,15 +170,14 @@ extension LockedRun {
             return plan.conflictExitCode == 0 ? RunOutcome(.failed) : .exit(plan.conflictExitCode)
         }
         hasTimedOut = true
-        if let outcome = await skipBecauseOfRepeat() { return outcome }
         let known = if let holder { holder } else { await self.holder(of: path) }
-        return notObtained(path, ahead: ahead, holder: known)
+        return await notObtained(path, ahead: ahead, holder: known)
     }
 
     /// Reports that the lock was not acquired in time. With `--conflict-exit-code 0`, a conflict counts as success and
     /// prints nothing, because cron emails any output. A timeout while disconnected never counts as success, because it
     /// is possible that no other client is running the job.
-    private func notObtained(_ path: NodePath, ahead: Int?, holder: Holder?) -> RunOutcome {
+    private func notObtained(_ path: NodePath, ahead: Int?, holder: Holder?) async -> RunOutcome {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
         // A `--try` run reaches this point only after a response from the servers, so its timeout always means a
         // conflict.
@@ -190,6 +189,9 @@ extension LockedRun {
         let error = LockError.timedOut(path, ahead: ahead ?? self.ahead, holder: holder)
         let text = "\(error)" + (isBlockedByEnclosingRun ? "; \(NestedLock.noPermitMessage)" : "")
         if plan.conflictExitCode == 0 { reporter.detail(text) } else { reporter.error(text) }
+        if plan.conflictExitCode == 0, let firing = plan.firing, let ledger = try? client.map(plan.ledger) {
+            return await skipAfterConflict(firing, ledger, conflict: text)
+        }
         return .exit(plan.conflictExitCode)
     }
 
@@ -214,10 +216,10 @@ extension LockedRun {
         return RunOutcome(.failed)
     }
 
-    mutating func handleWaitTimeout() -> RunOutcome? {
+    mutating func handleWaitTimeout() async -> RunOutcome? {
         guard lease == nil, client != nil, interruption == nil else { return nil }
         hasTimedOut = true
         let holder = queue?.holder.map { Holder($0) }
-        return notObtained(awaitedPath, ahead: ownNode.flatMap { queue?.ahead(of: $0) }, holder: holder)
+        return await notObtained(awaitedPath, ahead: ownNode.flatMap { queue?.ahead(of: $0) }, holder: holder)
     }
 }

@@ -33,7 +33,7 @@ struct LockedRun {
         /// The command has run for as long as `--max-hold` allows, or an operator has stopped the run.
         case mustEndEarly(reason: String)
         /// The command must not run in its `--once-per` period.
-        case periodSkipped(ExternalPeriod.Skip)
+        case periodSkipped(Firing.Outcome)
         /// The start of an attempt for the current period was recorded, or could not be.
         case attemptBegan(Result<JobAttempt, any Error>, Lease)
         /// The outcome of the attempt was recorded, unless there is an error.
@@ -92,6 +92,8 @@ struct LockedRun {
     var attempt: JobAttempt?
     /// Why zklock stopped the command or did not start it, for the job's record.
     var stopReason: String?
+    /// How the command has ended.
+    var commandStatus: WaitStatus?
 
     /// Forks the guardian. Call this before any other thread is created.
     ///
@@ -118,6 +120,7 @@ struct LockedRun {
                 break
             }
         }
+        reportUnfinishedPeriod()
         if let attempt { ending = await finish(attempt, ending) }
         return await cleanUp(ending)
     }
@@ -143,7 +146,7 @@ struct LockedRun {
         case .acquired(let lease): return await handleGrant(lease)
         case .failed(let error): return await handleFailure(error)
         case .unreachable: return handleConnectTimeout()
-        case .waitTimedOut: return handleWaitTimeout()
+        case .waitTimedOut: return await handleWaitTimeout()
         case .blockedByEnclosingRun: return handleSelfDeadlock()
         case .signal(let number): return await handleSignal(number)
         case .guardian(let report): return pendingOutcome == nil ? await handleGuardianReport(report) : nil
@@ -152,7 +155,7 @@ struct LockedRun {
         case .fallbackKill: if loss != nil || earlyEnd != nil { (usedFallbackKill, isStopping) = (true, true) }
         case .holdForElapsed: return pendingOutcome
         case .mustEndEarly(let reason): stopCommand(because: reason)
-        case .periodSkipped(let skip): return skipPeriod(skip)
+        case .periodSkipped(let outcome): return skipPeriod(outcome)
         case .attemptBegan(let result, let lease): return await handleAttempt(result, lease)
         case .attemptFinished, .releaseEnded: break
         }

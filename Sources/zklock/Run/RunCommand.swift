@@ -33,7 +33,8 @@ struct RunCommand: ParsableCommand {
             follow the local calendar. A duration is counted from the Unix epoch, so 1d starts at midnight UTC. If the \
             command fails, the next invocation runs it again. The command receives the start of the period in \
             ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock job` shows, stops and pauses the job. To repeat \
-            a failed or stopped period by hand, name it with --period, which also overrides a pause.
+            a failed or stopped period by hand, name it with --period, which also overrides a pause. zklock prints \
+            nothing only if the period is complete, another process is running it, or the command succeeds.
 
             Ctrl-C also stops the script that called zklock, unless the command handles the signal and exits normally.
 
@@ -75,7 +76,7 @@ struct RunCommand: ParsableCommand {
 
     @Option(
         help: .init(
-            "The exit status if the lock is not acquired in time. 0 also suppresses the message.",
+            "The exit status if the lock is not acquired in time. 0 also suppresses the message, unless a period is missed.",
             valueName: "number"))
     var conflictExitCode: Int32 = ExitStatus.notObtained.rawValue
 
@@ -107,10 +108,10 @@ struct RunCommand: ParsableCommand {
 
     @Option(
         help: .init(
-            "With --once-per, run the period that contains this time, from `zklock job show`, instead of the current one.",
+            "With --once-per, run the period of this time or date, from `zklock job show`, instead of the current one.",
             valueName: "time"),
-        transform: JobRunCommand.time)
-    var period: Date?
+        transform: PeriodArgument.init(argument:))
+    var period: PeriodArgument?
 
     @Option(
         help: .init(
@@ -197,12 +198,7 @@ struct RunCommand: ParsableCommand {
         if let skipExitCode, !(0...255).contains(skipExitCode) {
             throw ValidationError("--skip-exit-code must be from 0 to 255, but is \(skipExitCode)")
         }
-        if let period {
-            guard oncePer != nil else { throw ValidationError("--period needs --once-per") }
-            guard period.milliseconds >= 0, period <= Date() else {
-                throw ValidationError("--period must be between 1970 and now, but is \(period.milliseconds.timestamp)")
-            }
-        }
+        guard period == nil || oncePer != nil else { throw ValidationError("--period needs --once-per") }
         guard let oncePer else {
             guard timeZone != nil || skipExitCode != nil else { return }
             throw ValidationError("\(timeZone == nil ? "--skip-exit-code" : "--time-zone") needs --once-per")
@@ -224,6 +220,20 @@ struct RunCommand: ParsableCommand {
         guard holdFor == nil else {
             throw ValidationError("--once-per already prevents a second run in the same period: remove --hold-for")
         }
+        let schedule = try schedule()
+        if let time = try period?.time(in: schedule), !(0...Date().milliseconds).contains(time) {
+            throw ValidationError("--period must be between 1970 and now, but is \(time.timestamp)")
+        }
+    }
+
+    private func schedule() throws -> RunSchedule? {
+        guard case .cron(let expression) = oncePer, let zone = expression.zone else {
+            return oncePer.map { RunSchedule(interval: $0, zone: timeZone) }
+        }
+        guard timeZone ?? zone == zone else {
+            throw ValidationError("the cron expression already specifies the time zone \(zone): remove --time-zone")
+        }
+        return RunSchedule(interval: .cron(expression), zone: zone)
     }
 
     private func validateOtherLocks() throws {
@@ -243,7 +253,8 @@ struct RunCommand: ParsableCommand {
     }
 
     func run() throws {
-        if let warning = oncePer?.warning(in: timeZone) { Zklock.printMessage("warning: \(warning)") }
+        let schedule = try schedule()
+        if let warning = schedule?.warning { Zklock.printMessage("warning: \(warning)") }
         var plan = try options.plan(connection)
         plan.timeout = onlyIfAvailable ? .zero : timeout
         plan.mode = shared ? .shared : permits.map { .permits($0, replacing: replacing) } ?? .exclusive
@@ -251,8 +262,9 @@ struct RunCommand: ParsableCommand {
         if period == nil || conflictExitCode != 0 { plan.conflictExitCode = conflictExitCode }
         plan.holdFor = holdFor
         plan.maxHold = maxHold
-        plan.period = oncePer?.period(containing: Int((period ?? Date()).timeIntervalSince1970), in: timeZone)
-        if period != nil { plan.period?.requester = Environment["SUDO_USER"] ?? ProcessInfo.processInfo.userName }
+        plan.firing = schedule?.firing(
+            at: try period?.time(in: schedule) ?? Int64(Date().timeIntervalSince1970 * 1000),
+            requester: period.map { _ in Environment["SUDO_USER"] ?? ProcessInfo.processInfo.userName })
         plan.skipExitCode = skipExitCode
         for path in also where !plan.paths.contains(path) { plan.otherPaths.append(path) }
         try options.execute(plan)

@@ -10,9 +10,16 @@ enum RunInterval: Hashable, Sendable {
     case cron(CronExpression)
 
     init(argument text: String) throws {
-        if text.contains(where: "@*".contains) || text.split(whereSeparator: \.isWhitespace).count > 2 {
-            do { self = .cron(try CronExpression(text)) } catch { throw ValidationError(error.message) }
-            return
+        if text.contains(where: "@*=".contains) || text.split(whereSeparator: \.isWhitespace).count > 2 {
+            do {
+                let expression = try CronExpression(text)
+                _ = try expression.zone.map(SystemTimeZone.validated)
+                self = .cron(expression)
+                return
+            } catch let error as CronError {
+                let advice = error.neverMatches ? "; for a command that runs only on request, omit --once-per" : ""
+                throw ValidationError(error.message + advice)
+            }
         }
         do {
             self = try CalendarUnit(rawValue: text).map(Self.calendar) ?? .fixed(Duration(argument: text))
@@ -20,33 +27,6 @@ enum RunInterval: Hashable, Sendable {
             guard text.first?.isLetter == true else { throw error }
             throw ValidationError("use day, week, month, a duration such as 1h, or a cron expression in quotes")
         }
-    }
-
-    /// Returns the period that contains `time`, in seconds since 1970. Call this before any other thread is created.
-    ///
-    /// - Parameter zone: The name of a time zone, or `nil` for this machine's.
-    func period(containing time: Int, in zone: String?) -> ExternalPeriod {
-        switch self {
-        case .fixed(let length): return ExternalPeriod(every: length, containing: Int64(time) * 1000)
-        case .calendar(let unit):
-            let seconds = SystemTimeZone.use(zone) { unit.interval(containing: time) }
-            return ExternalPeriod(
-                Int64(seconds.lowerBound) * 1000..<Int64(seconds.upperBound) * 1000,
-                schedule: "every \(unit.rawValue) in \(zone ?? SystemTimeZone.unnamed)")
-        case .cron(let expression):
-            let schedule = CronSchedule(expression, in: zone ?? SystemTimeZone.unnamed)
-            return SystemTimeZone.use(zone) {
-                schedule.period(containing: Int64(time) * 1000, on: SystemTimeZone.clock)
-            }
-        }
-    }
-
-    /// Returns a warning if the periods depend on this machine's time zone, and that zone is not installed.
-    func warning(in zone: String?) -> String? {
-        if case .fixed = self { return nil }
-        guard zone == nil, let name = SystemTimeZone.configured, SystemTimeZone.isMissing(name) else { return nil }
-        return "this machine's time zone '\(name)' was not found, so --once-per uses UTC and may disagree with other "
-            + "machines; install tzdata, or correct TZ or /etc/localtime"
     }
 }
 

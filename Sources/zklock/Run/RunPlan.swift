@@ -36,7 +36,7 @@ struct RunPlan: Sendable {
     /// The maximum time for which the command may run.
     var maxHold: Duration?
     /// The period in which zklock was invoked or that `--period` names, and in which the command succeeds at most once.
-    var period: ExternalPeriod?
+    var firing: Firing?
     /// The exit status if the command is skipped, or `nil` for one that depends on the reason.
     var skipExitCode: Int32?
     var reporter: StatusReporter

@@ -10,7 +10,10 @@ enum SystemTimeZone {
     static let unnamed = "local time"
 
     /// The clock of the process's current time zone. Read it only inside ``use(_:_:)``.
-    static let clock = LocalClock { instant in
+    static let clock = LocalClock(secondsFromUTC: secondsFromUTC)
+
+    /// Returns the offset of the process's current time zone at an instant, which is in milliseconds since 1970.
+    static func secondsFromUTC(at instant: Int64) -> Int {
         var (time, local) = (Int(instant / 1000), tm())
         localtime_r(&time, &local)
         return local.tm_gmtoff

@@ -135,9 +135,9 @@ import ZooKeeperTestKit
     @Test func attemptThatIsStoppedWithItsInstanceIsNotReportedAsFailed() async throws {
         try await withClient { client in
             let job = try client.schedule("/job", every: .seconds(60))
-            let period = ExternalPeriod(60_000..<120_000, schedule: "")
+            let period = Firing(.init(60_000..<120_000, schedule: ""))
             try await job.lock.withLock { lease in
-                guard case .began(let attempt) = try await job.ledger.begin(period, holding: lease) else { return }
+                guard let attempt = try await job.ledger.begin(period, holding: lease).attempt else { return }
                 for isCancelled in [true, false] {
                     let record = attempt.record.finished(after: .zero, failure: "stopped", isCancelled: isCancelled)
                     JobMetrics(job.path, client: client).report(record, isPaused: false)

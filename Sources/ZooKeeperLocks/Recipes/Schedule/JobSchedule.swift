@@ -13,6 +13,14 @@ public struct JobSchedule: Sendable {
     let summary: String
     /// Why the schedule's arguments are invalid, or `nil` if they are valid.
     var problem: String?
+    var isOnRequest = false
+
+    /// Has no scheduled times, so that the job runs only when ``JobControl`` or `zklock job run` requests it.
+    ///
+    /// A run's scheduled time is the time at which it starts, or any earlier time that the request specifies.
+    public static var onRequest: JobSchedule {
+        JobSchedule(nextTime: { _ in nil }, summary: "on request", isOnRequest: true)
+    }
 
     /// Starts a period at every multiple of `interval` since the Unix epoch. An hourly job therefore runs on the hour in
     /// UTC, whenever its instances were started.
@@ -47,11 +55,18 @@ public struct JobSchedule: Sendable {
     ///
     /// See <doc:ScheduledJobs#Cron-expressions> for the syntax and for changes of the clocks. If the expression is invalid
     /// or can never match, the schedule has no dates, and creating a job with it throws an error that names the field.
+    /// A prefix such as `CRON_TZ=Asia/Tokyo` or `TZ=UTC` replaces `timeZone`.
     public static func cron(_ expression: String, in timeZone: TimeZone) -> JobSchedule {
         do {
-            return CronSchedule(try CronExpression(expression), in: timeZone.identifier).times(on: LocalClock(timeZone))
+            let expression = try CronExpression(expression)
+            guard let timeZone = expression.zone.map(TimeZone.init(identifier:)) ?? timeZone else {
+                let name = expression.zone?.sanitized ?? ""
+                return .invalid("there is no time zone '\(name)'; use a name such as Europe/Berlin, or install tzdata")
+            }
+            return CronSchedule(expression, in: timeZone.identifier).times(on: LocalClock(timeZone))
         } catch {
-            return .invalid(error.message.sanitized)
+            let advice = error.neverMatches ? "; for a job that runs only on request, use JobSchedule.onRequest" : ""
+            return .invalid(error.message.sanitized + advice)
         }
     }
 
@@ -91,7 +106,7 @@ public struct JobSchedule: Sendable {
 
     /// Returns why a run cannot be requested for `time`, or `nil` if a period has started then.
     func problem(requesting time: Int64, at now: Int64) -> String? {
-        guard time > now || !contains(time) else { return nil }
+        guard time > now || !(isOnRequest || contains(time)) else { return nil }
         let advice = period(containing: min(time, now)).map { "; the latest one before that is \($0.start.timestamp)" }
         return "no period of this job has started at \(time.timestamp)\(advice ?? "")"
     }

@@ -99,7 +99,9 @@ public struct ScheduledJob: Sendable {
     ) throws(ZooKeeperError) {
         let now = (options.clock?.now ?? Date()).milliseconds
         var problem = schedule.problem ?? options.problem
-        if problem == nil, schedule.next(after: now) == nil, schedule.period(containing: now) == nil {
+        if problem == nil, !schedule.isOnRequest, schedule.next(after: now) == nil,
+            schedule.period(containing: now) == nil
+        {
             problem =
                 "the schedule has no dates (\(schedule.summary)); check that such a date exists, and that no component is negative"
         }
@@ -116,8 +118,8 @@ public struct ScheduledJob: Sendable {
     /// Takes part in the job, and runs `body` for each period and requested run that this instance gets.
     ///
     /// The method returns when the calling task is cancelled, when the client or the task's service shuts down, or when
-    /// the schedule has no more dates. A graceful shutdown lets a running body finish. The method keeps retrying while
-    /// the servers are unavailable.
+    /// a schedule other than ``JobSchedule/onRequest`` has no more dates. A graceful shutdown lets a running body
+    /// finish. The method keeps retrying while the servers are unavailable.
     ///
     /// - Parameters:
     ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.
@@ -134,7 +136,7 @@ public struct ScheduledJob: Sendable {
         line: Int = #line,
         _ body: (_ scheduledTime: Date, Lease) async throws -> Void
     ) async throws {
-        var runner = JobRunner(self, origin: (file, line), outlivesSchedule: false)
+        var runner = JobRunner(self, origin: (file, line), outlivesSchedule: schedule.isOnRequest)
         try await runner.run(isolation: isolation, body)
     }
 

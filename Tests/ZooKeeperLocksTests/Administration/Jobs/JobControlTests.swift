@@ -7,6 +7,20 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 @Suite(.lightweight) struct JobControlTests {
+    @Test func jobWithoutAScheduleRunsOnlyOnRequest() async throws {
+        let job = JobFixture(at: january(1, 0))
+        try await job.operate(on: .onRequest) { control in
+            try await job.clock.advance(to: january(4, 9))
+            #expect(job.periods.all == [])
+            #expect(try await control.status()?.schedule == "on request")
+            #expect(try await control.run()?.outcome == .succeeded)
+            #expect(try await control.run(for: january(2, 7))?.outcome == .succeeded)
+            await #expect(throws: ZooKeeperError.self) { try await control.run(for: january(5, 0)) }
+            #expect(job.periods.all == [january(4, 9), january(2, 7)])
+            #expect(await job.lines(containing: "missed") == [])
+        }
+    }
+
     private let job = JobFixture(at: january(5, 1))
     /// Longer than any test, so that only an event ends the wait.
     private let long = Duration.seconds(3600)

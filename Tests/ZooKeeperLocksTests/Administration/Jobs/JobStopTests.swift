@@ -74,9 +74,9 @@ import ZooKeeperTestKit
 
     @Test(arguments: [nil, "error"]) func outcomeIsRecordedIfTheRunnerMissedTheStop(failure: String?) async throws {
         try await job.ensemble.with { client in
-            let (scheduled, period) = (try client.schedule(job.path, every: long), ExternalPeriod(0..<1, schedule: ""))
+            let (scheduled, period) = (try client.schedule(job.path, every: long), Firing(.init(0..<1, schedule: "")))
             try await scheduled.lock.withLock { lease in
-                guard case .began(let attempt) = try await scheduled.ledger.begin(period, holding: lease) else {
+                guard let attempt = try await scheduled.ledger.begin(period, holding: lease).attempt else {
                     return
                 }
                 try await scheduled.control.stop(reason: "", timeout: .zero)
@@ -86,7 +86,8 @@ import ZooKeeperTestKit
             let run = try #require(try await scheduled.lastRun())
             #expect(run.outcome == (failure == nil ? .succeeded : .failed) && (run.stop == nil) == (failure == nil))
             #expect(
-                try await scheduled.ledger.skip(for: period) == (failure == nil ? .complete : .stopped(run.failure)))
+                try await scheduled.ledger.outcome(of: period).verdict
+                    == (failure == nil ? .complete : .stopped(run.failure)))
         }
     }
 

@@ -20,6 +20,9 @@ import Testing
         ("5,10-30/20 6 * * *", "2027-01-01T06:05 2027-01-01T06:10 2027-01-01T06:30 2027-01-02T06:05"),
         ("50/5 */12 * * *", "1969-12-31T12:50 1969-12-31T12:55 1970-01-01T00:50"),
         (" 0\t6 ? JAN Mon-Fri\n", "2027-01-28T06:00 2027-01-29T06:00 2028-01-03T06:00"),
+        ("0 6 * January Monday-FRIDAY", "2027-01-28T06:00 2027-01-29T06:00 2028-01-03T06:00"),
+        ("CRON_TZ=Asia/Tokyo 0 6 * * *", "2027-01-01T21:00 2027-01-02T21:00"),
+        ("TZ=Asia/Tokyo @daily", "2027-01-01T15:00 2027-01-02T15:00"),
         ("0 0 * * sat-sun", "2027-01-02T00:00 2027-01-03T00:00 2027-01-09T00:00"),
         ("0 0 * * 7", "2027-01-03T00:00 2027-01-10T00:00"), ("0 0 * * 1/2", "2027-01-01T00:00 2027-01-04T00:00"),
         ("0 0 31 * *", "2027-01-31T00:00 2027-03-31T00:00"), ("0 0 29 2 *", "1996-02-29T00:00 2000-02-29T00:00"),
@@ -54,7 +57,10 @@ import Testing
         ("99999999999999999999 * * * *", "minute field"), ("0 22-2 * * *", "hour field"), ("0 1/ * * *", "hour field"),
         ("0 0 L * *", "day-of-month field"), ("0 0 0 * *", "day-of-month field"), ("0 0 * mon *", "the month field"),
         ("0 0 30 2 *", "day-of-month field"), ("0 0 31 4,jun */2", "no such day"), ("0 0 * * 8", "day-of-week field"),
-        ("", "but has 0"), ("0 0 0 * * *", "but has 6"), ("@reboot", "@daily"),
+        ("0 0 31 2 *", "JobSchedule.onRequest"), ("TZ=Tokyo 0 6 * * *", "no time zone 'Tokyo'"),
+        ("TZ= @daily", "no time zone"),
+        ("0 0 * * mond", "day-of-week field"), ("*/5 * * *", "but has 4; write *"), ("", "but has 0"),
+        ("0 0 0 * * *", "but has 6"), ("@reboot", "@daily"),
         (String(repeating: "1,", count: 500) + "1 * * * *", "1000 bytes"),
     ])
     func invalidExpressionHasNoDatesAndExplainsWhy(expression: String, expected: String) {
@@ -65,6 +71,12 @@ import Testing
 
     @Test func storedDescriptionIgnoresCaseAndSpacing() {
         #expect(JobSchedule.cron("0  6 * * MON ", in: .gmt).summary == #"cron "0 6 * * mon" in GMT"#)
+    }
+
+    /// Version 0.5.0 parses the description, and knows neither.
+    @Test func storedDescriptionHasNoPrefixAndNoFullNames() {
+        let schedule = JobSchedule.cron("TZ=Asia/Tokyo 0 6 * march,may Monday", in: .gmt)
+        #expect(schedule.summary == #"cron "0 6 * mar,may mon" in Asia/Tokyo"#)
     }
 
     @Test func periodAfterDenseTimesIsFoundWithoutVisitingThem() {

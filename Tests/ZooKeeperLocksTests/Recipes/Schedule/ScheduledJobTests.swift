@@ -23,7 +23,7 @@ import MetricsTestKit
     private typealias Body = @Sendable (_ period: Int, _ instance: Int, ZooKeeperClient) async throws -> Void
 
     private let ensemble = MemoryEnsemble()
-    private let firstMinute = ExternalPeriod(60_000..<120_000, schedule: "")
+    private let firstMinute = Firing(.init(60_000..<120_000, schedule: ""))
     private let path = NodePath(unchecked: "/job")
 
     /// Runs one instance for each clock offset from `start` to `end`, in seconds. Periods are identified by their start.
@@ -153,7 +153,7 @@ import MetricsTestKit
             await #expect(throws: JobLedger.ClockError.self) {
                 try await job.lock.withLock { lease in
                     _ = try await job.ledger.begin(
-                        ExternalPeriod(tomorrow..<tomorrow + 60_000, schedule: ""), holding: lease)
+                        Firing(.init(tomorrow..<tomorrow + 60_000, schedule: "")), holding: lease)
                 }
             }
             #expect(try await job.lastRun() == nil)
@@ -164,7 +164,7 @@ import MetricsTestKit
         try await ensemble.with { client in
             let job = try client.schedule(path, every: .seconds(3600))
             let lease = try await job.lock.acquire()
-            guard case .began(let attempt) = try await job.ledger.begin(firstMinute, holding: lease) else {
+            guard let attempt = try await job.ledger.begin(firstMinute, holding: lease).attempt else {
                 return _ = Issue.record("the period was skipped")
             }
             #expect(try await job.lastRun()?.outcome == .running)

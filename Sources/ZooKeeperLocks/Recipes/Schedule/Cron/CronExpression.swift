@@ -8,8 +8,11 @@ package struct CronExpression: Hashable, Sendable {
         "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
     ]
 
-    /// The expression in lowercase, with one space between its fields.
+    /// The expression as version 0.5.0 can parse it: in lowercase, with short names, with one space between its fields,
+    /// and without a time zone.
     let text: String
+    /// The name of the time zone in a `CRON_TZ=` or `TZ=` prefix, which the caller must validate.
+    package let zone: String?
     private let minutes, hours, days, months, weekdays: [Int]
     /// As in cron, a day has to match only one of the two day fields, unless one of them starts with a wildcard.
     private let needsBothDayFields: Bool
@@ -18,18 +21,28 @@ package struct CronExpression: Hashable, Sendable {
         guard expression.utf8.count <= Self.maximumLength else {
             throw CronError(message: "the cron expression exceeds the limit of \(Self.maximumLength) bytes")
         }
-        let text = expression.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+        let words = expression.split(whereSeparator: \.isWhitespace)
+        zone = words.first.flatMap { word in
+            ["CRON_TZ=", "TZ="].first(where: word.hasPrefix).map { String(word.dropFirst($0.count)) }
+        }
+        let text = words.dropFirst(zone == nil ? 0 : 1).joined(separator: " ")
         guard !text.hasPrefix("@") || Self.macros[text.lowercased()] != nil else {
             let known = Self.macros.keys.sorted().joined(separator: ", ")
             throw CronError(message: "the cron expression '\(text)' is not supported; use five fields or \(known)")
         }
         let fields = (Self.macros[text.lowercased()] ?? text).split(separator: " ")
         guard fields.count == 5 else {
+            let advice =
+                fields.count > 5
+                ? "omit seconds, the year and the command"
+                : "write * for a field that allows every value, and in a shell, put the expression in quotes"
             throw CronError(
                 message: "the cron expression must have 5 fields (minute, hour, day-of-month, month, day-of-week), "
-                    + "but has \(fields.count); omit seconds and the command, and set the time zone separately")
+                    + "but has \(fields.count); \(advice)")
         }
-        self.text = text.lowercased()
+        self.text = (CronField.month.names + CronField.weekday.names).reduce(text.lowercased()) {
+            $0.replacing($1, with: $1.prefix(3))
+        }
         minutes = try CronField.minute.values(fields[0])
         hours = try CronField.hour.values(fields[1])
         days = try CronField.day.values(fields[2])
@@ -37,7 +50,9 @@ package struct CronExpression: Hashable, Sendable {
         weekdays = try CronField.weekday.values(fields[4])
         needsBothDayFields = [fields[2], fields[4]].contains { CronField.isWildcard($0.prefix(1)) }
         if needsBothDayFields, months.allSatisfy({ Self.monthLengths[$0 - 1] < days[0] }) {
-            throw CronField.day.error(fields[2], "no such day occurs in month '\(fields[3])'")
+            var error = CronField.day.error(fields[2], "no such day occurs in month '\(fields[3])'")
+            error.neverMatches = true
+            throw error
         }
     }
 

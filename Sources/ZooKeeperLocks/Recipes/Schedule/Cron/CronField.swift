@@ -1,6 +1,8 @@
 /// Why a cron expression is invalid.
 package struct CronError: Error {
     package let message: String
+    /// Whether the expression is well-formed, but matches no date. Kubernetes users write that to suspend a schedule.
+    package var neverMatches = false
 }
 
 /// The syntax of one of the five fields of a cron expression.
@@ -10,12 +12,18 @@ struct CronField: Sendable {
     static let day = CronField(name: "day-of-month", range: 1...31)
     static let month = CronField(
         name: "month", range: 1...12,
-        names: ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"])
+        names: [
+            "january", "february", "march", "april", "may", "june", "july", "august", "september", "october",
+            "november",
+            "december",
+        ])
     static let weekday = CronField(
-        name: "day-of-week", range: 0...6, names: ["sun", "mon", "tue", "wed", "thu", "fri", "sat"], aliasOfZero: 7)
+        name: "day-of-week", range: 0...6,
+        names: ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"], aliasOfZero: 7)
 
     let name: String
     let range: ClosedRange<Int>
+    /// The first three letters of each name are valid too.
     var names: [String] = []
     var aliasOfZero: Int?
 
@@ -57,9 +65,11 @@ struct CronField: Sendable {
     }
 
     private func value(_ text: Substring, in item: Substring) throws(CronError) -> Int {
-        if let index = names.firstIndex(of: text.lowercased()) { return range.lowerBound + index }
+        if let index = names.firstIndex(where: { [$0, String($0.prefix(3))].contains(text.lowercased()) }) {
+            return range.lowerBound + index
+        }
         if let value = Self.number(text), range.contains(value) || value == aliasOfZero { return value }
-        let alternative = names.first.map { " or names such as \($0)" } ?? ""
+        let alternative = names.first.map { " or names such as \($0.prefix(3))" } ?? ""
         throw error(item, "use numbers from \(range.lowerBound) to \(aliasOfZero ?? range.upperBound)\(alternative)")
     }
 

@@ -1,0 +1,93 @@
+import ArgumentParser
+import FoundationEssentials
+import ToolArguments
+import ZooKeeperLocks
+
+/// The periods of a job. Times are milliseconds since 1970.
+///
+/// Its methods change the process's time zone while they run, so call them only while no client is open.
+struct RunSchedule {
+    let interval: RunInterval
+    /// The name of a time zone, or `nil` for this machine's.
+    let zone: String?
+
+    func period(containing time: Int64) -> ExternalPeriod {
+        switch interval {
+        case .fixed(let length): return ExternalPeriod(every: length, containing: time)
+        case .calendar(let unit):
+            let seconds = SystemTimeZone.use(zone) { unit.interval(containing: Int(time / 1000)) }
+            return ExternalPeriod(
+                Int64(seconds.lowerBound) * 1000..<Int64(seconds.upperBound) * 1000,
+                schedule: "every \(unit.rawValue) in \(zone ?? SystemTimeZone.unnamed)")
+        case .cron(let expression):
+            let schedule = CronSchedule(expression, in: zone ?? SystemTimeZone.unnamed)
+            return SystemTimeZone.use(zone) { schedule.period(containing: time, on: SystemTimeZone.clock) }
+        }
+    }
+
+    /// Returns the firing for the period that contains `time`.
+    ///
+    /// - Parameter requester: The user who has named that time, or `nil` if it is the current one.
+    func firing(at time: Int64, requester: String?) -> Firing {
+        var firing = Firing(period(containing: time))
+        let times = firing.period.times
+        firing.surroundings =
+            period(containing: times.lowerBound - 1000).times
+            .lowerBound..<period(containing: times.upperBound).times.upperBound
+        (firing.time, firing.requester) = (requester == nil ? time : nil, requester)
+        // Some versions of cron fire in this zone, and others only pass the variable on.
+        if zone == nil, let name = Environment["CRON_TZ"],
+            RunSchedule(interval: interval, zone: name).period(containing: time).times != times
+        {
+            firing.schedulerZone = name
+        }
+        return firing
+    }
+
+    /// Returns the start of the period that starts on a local date or, if none does, of the one that contains it.
+    ///
+    /// - Parameter date: The start of that date in UTC.
+    /// - Throws: `ValidationError` if several periods start on that date.
+    func start(ofPeriodOn date: Int64) throws -> Int64 {
+        let zone = if case .fixed = interval { "UTC" } else { zone }
+        let noon = date + 43_200_000
+        let localNoon = noon - Int64(SystemTimeZone.use(zone) { SystemTimeZone.secondsFromUTC(at: noon) }) * 1000
+        let day = RunSchedule(interval: .calendar(.day), zone: zone).period(containing: localNoon).times
+        let last = period(containing: day.upperBound - 1000).times.lowerBound
+        guard last <= day.lowerBound || period(containing: last - 1000).times.lowerBound < day.lowerBound else {
+            throw ValidationError(
+                "--period: several periods start on \(date.timestamp.prefix(10)), so specify a time, such as \(last.timestamp)"
+            )
+        }
+        return last
+    }
+
+    /// A warning if the periods depend on this machine's time zone, and that zone is not installed.
+    var warning: String? {
+        if case .fixed = interval { return nil }
+        guard zone == nil, let name = SystemTimeZone.configured, SystemTimeZone.isMissing(name) else { return nil }
+        return "this machine's time zone '\(name)' was not found, so --once-per uses UTC and may disagree with other "
+            + "machines; install tzdata, or correct TZ or /etc/localtime"
+    }
+}
+
+extension RunSchedule {
+    /// Parses the stored description of a schedule. Returns `nil` if this machine cannot calculate its periods.
+    init?(summary: String) {
+        let parts = summary.split(separator: " in ", maxSplits: 1)
+        let words = parts.first?.split { $0 == " " || $0 == ":" } ?? []
+        let text: String? =
+            if words.count == 2, words[0] == "every" {
+                String(words[1])
+            } else if words.count == 4, words[0] == "daily" {
+                "\(words[3]) \(words[2]) * * *"
+            } else {
+                words.first == "cron" ? parts[0].split(separator: "\"").dropFirst().first.map(String.init) : nil
+            }
+        guard let interval = try? text.map(RunInterval.init(argument:)) else { return nil }
+        if case .fixed(let length) = interval, length < .seconds(1) { return nil }
+        let zone = parts.dropFirst().first.flatMap { $0 == SystemTimeZone.unnamed ? nil : String($0) }
+        if let zone, (try? SystemTimeZone.validated(zone)) == nil { return nil }
+        self.init(interval: interval, zone: zone)
+    }
+}
