@@ -24,10 +24,11 @@ enum RawArguments {
     /// parser would complain about the lock's path.
     static func rejectUnquotedCronExpression(in arguments: [String]) throws {
         let rest = arguments.prefix { $0 != "--" }.drop { $0 != "--once-per" && !$0.hasPrefix("--once-per=") }
-        let words = rest.dropFirst(rest.first == "--once-per" ? 2 : 1).prefix {
-            !$0.hasPrefix("-") && !$0.hasPrefix("/")
-        }
-        guard arguments.first == "run", words.count >= 4 else { return }
+        let words =
+            (rest.first?.split(separator: "=", maxSplits: 1).dropFirst().map(String.init) ?? []) + rest.dropFirst()
+        guard arguments.first == "run", words.prefix(while: { !$0.hasPrefix("-") && !$0.hasPrefix("/") }).count >= 5,
+            words[0].allSatisfy(\.isNumber) || (try? RunInterval(argument: words[0])) == nil
+        else { return }
         throw ValidationError("put the cron expression in quotes, as in --once-per '0 6 * * *'")
     }
 }

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import ZooKeeperLocks
 
-/// Finds the periods of `zklock run --once-per` that have no attempt because another run held the lock when they began.
+/// Finds the periods of `zklock run --once-per` that have no attempt, and in which the run of another period held the lock.
 ///
 /// A firing cannot record that itself, because only the holder of the lock may write the history.
 enum HiddenPeriods {
@@ -9,6 +9,8 @@ enum HiddenPeriods {
     static func messages(_ status: JobStatus, now: Date = Date()) -> [String] {
         guard status.isExternal, let schedule = status.schedule.flatMap(RunSchedule.init(summary:)) else { return [] }
         let attempted = status.runs.map(\.scheduledTime.milliseconds)
+        // An attempt may have left a full history.
+        let known = status.runs.count < 10 ? .min : status.runs.last?.startTime.milliseconds ?? .min
         return status.runs.compactMap { run in
             let (scheduled, start) = (run.scheduledTime.milliseconds, run.startTime.milliseconds)
             let end =
@@ -18,11 +20,15 @@ enum HiddenPeriods {
             let periods = sequence(first: schedule.period(containing: start).times) {
                 schedule.period(containing: $0.upperBound).times
             }
-            let hidden = periods.dropFirst().prefix(attempted.count + 2).prefix { $0.lowerBound < end }
-                .filter { !attempted.contains(where: $0.contains) }
-            guard let first = hidden.first?.lowerBound.timestamp else { return nil }
-            return "the period of \(first) \(hidden.count > 1 ? "and later ones have" : "has") no attempt, because "
-                + "\(JobText.name(run)) held the lock; to make up for it, run the command line with --period \(first)"
+            // A later firing may still run the current period.
+            let hidden = periods.prefix(attempted.count + 3).prefix { $0.lowerBound < end }.first {
+                $0.lowerBound >= known && !attempted.contains(where: $0.contains)
+                    && ($0.upperBound <= now.milliseconds || run.outcome == .running)
+            }
+            return hidden.map(\.lowerBound.timestamp).map {
+                "the period of \($0) has no attempt, and \(JobText.name(run)) held the lock in it; to make up for it, run "
+                    + "the command line with --period \($0)"
+            }
         }
     }
 }

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 import ToolArguments
 import ZooKeeperLocks
@@ -9,9 +10,9 @@ struct FiringText {
     private var start: String { firing.period.times.lowerBound.timestamp }
     private var end: String { firing.period.times.upperBound.timestamp }
     private var retryAdvice: String {
-        firing.requester == nil
+        firing.requester == nil && Date().milliseconds < firing.period.times.upperBound
             ? "the next invocation before \(end) runs it, or you can run it with --period \(start)"
-            : "run it again with --period \(start)"
+            : "to make up for it, run it with --period \(start)"
     }
 
     /// Describes a decision in one line.
@@ -32,6 +33,9 @@ struct FiringText {
         "received \(Self.describe(signal: signal)) before the command started for the period of \(start); \(retryAdvice)"
     }
 
+    /// Completes a message about a command that zklock has stopped or could not start.
+    var adviceAfterStop: String { "; to repeat its period, add --period \(start)" }
+
     private func text(for verdict: Firing.Verdict, conflict: String?) -> String {
         let reason: String
         switch verdict {
@@ -40,11 +44,17 @@ struct FiringText {
             return "the period of \(start) has already succeeded, so the command was not started"
         case .complete: return "the current period is complete, so the command was not started"
         case .running: reason = "another process is running the period of \(start)"
-        case .paused(let pause): reason = "the job was \(JobText.describe(pause)); to end that, use zklock job resume"
+        case .paused(let pause):
+            reason =
+                "the job was \(JobText.describe(pause)); to end that, use zklock job resume, and "
+                + "to make up for this period, add --period \(start)"
         case .stopped(let summary):
             reason = "this period's run was \(summary ?? "stopped"); to repeat it, add --period \(start)"
         case .overtaken(let later, let warning):
-            reason = warning ?? "its period did not succeed, but the period of \(later.timestamp) has already begun"
+            reason =
+                warning
+                ?? "its period did not succeed, but the period of \(later.timestamp) has already begun; to make up for it, "
+                + "run it with --period \(start)"
         case .blocked(let run, let isRepeat):
             reason =
                 "the period of \(run.scheduledTime.milliseconds.timestamp) is \(isRepeat ? "being repeated" : "still running") "
@@ -65,9 +75,9 @@ struct FiringText {
             "CRON_TZ is \(name), but the periods follow this machine's time zone, so runs can be skipped; pass the zone "
                 + "in which cron fires to --time-zone on all machines"
         case .otherSchedule(let other, let time):
-            "the job last ran with other periods, so it can run once for each kind: '\(other)' has one from "
-                + "\(time.timestamp), but this machine's '\(firing.period.schedule)' does not; use the same --once-per and "
-                + "--time-zone on all machines"
+            "the job can run twice, because it last ran with another schedule or time zone: a period of '\(other)' "
+                + "starts at \(time.timestamp), unlike this machine's '\(firing.period.schedule)'; use the same "
+                + "--once-per and --time-zone on all machines"
         }
     }
 

@@ -24,15 +24,26 @@ extension LockedRun {
         return .exit(plan.skipExitCode ?? (outcome.verdict == .complete ? 0 : ExitStatus.skipped.rawValue))
     }
 
-    /// Ends a run with `--conflict-exit-code 0` that could not acquire the lock. That option assumes that the holder runs
-    /// this period, which is checked here.
-    func skipAfterConflict(_ firing: Firing, _ ledger: JobLedger, conflict: String) async -> RunOutcome {
+    /// `--conflict-exit-code 0` assumes that the holder of the lock runs this period. This checks that in a separate task,
+    /// so that signals are still handled.
+    mutating func checkConflict(_ firing: Firing, _ ledger: JobLedger, description: String) {
+        isCheckingConflict = true
         waiter?.cancel()
-        let outcome = await ledger.outcome(ofConflict: firing, within: Self.conflictTimeout)
-        report(outcome, conflict: conflict)
-        guard case .blocked(_, isRepeat: true) = outcome.verdict else { return .exit(0) }
-        return .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
+        waiter = Task { [continuation] in
+            let (first, last) = await ledger.outcomes(ofConflict: firing, within: Self.conflictTimeout)
+            let isRepeat = if case .blocked(_, let isRepeat) = first.verdict { isRepeat } else { false }
+            continuation.yield(.conflictChecked(last, description: description, holderRepeats: isRepeat))
+        }
     }
+
+    func endAfterConflict(_ outcome: Firing.Outcome, description: String, holderRepeats: Bool) -> RunOutcome {
+        if let interruption { return RunOutcome(signal: interruption) }
+        report(outcome, conflict: description)
+        return .exit(holderRepeats ? plan.skipExitCode ?? ExitStatus.skipped.rawValue : 0)
+    }
+
+    /// The end of a message about a command that was stopped or not started. It is empty without `--once-per`.
+    var periodAdvice: String { plan.firing.map { FiringText(firing: $0).adviceAfterStop } ?? "" }
 
     /// A user who has named a period always gets a message.
     private func report(_ outcome: Firing.Outcome, conflict: String? = nil) {
@@ -43,7 +54,7 @@ extension LockedRun {
 
     /// Reports the two ways in which a period can fail without another message: a failed command, and a signal before it.
     func reportUnfinishedPeriod() {
-        guard let text = plan.firing.map(FiringText.init), stopReason == nil else { return }
+        guard let text = plan.firing.map({ FiringText(firing: $0) }), stopReason == nil else { return }
         if let commandStatus {
             if commandStatus.exitCode != 0 { reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))") }
         } else if let interruption {

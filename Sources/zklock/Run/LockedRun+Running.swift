@@ -118,7 +118,7 @@ extension LockedRun {
             }
         case .notStarted:
             stopReason = lossText
-            reporter.error("\(plan.path): \(lossText); the command was not started")
+            reporter.error("\(plan.path): \(lossText); the command was not started\(periodAdvice)")
             guard plan.isElection, interruption == nil else { return RunOutcome(.lost) }
             rejoinElection()
         case .failed(let code):
@@ -129,7 +129,7 @@ extension LockedRun {
             isStopping = true
             let reason = overdue ? explaining("no response from the servers for too long") : earlyEnd ?? lossText
             stopReason = reason
-            reporter.error("\(plan.path): \(reason); stopping the command")
+            reporter.error("\(plan.path): \(reason); stopping the command\(periodAdvice)")
         case .resigning: isStopping = true
         case .terminalSignal(let signal): handleTerminalSignal(signal)
         case .waitingForDescendants:
@@ -155,7 +155,7 @@ extension LockedRun {
         case nil:
             // The guardian died unexpectedly. In a normal shutdown it reports the command's exit first.
             if lease != nil { await killOrphans() }
-            reporter.error("the guardian process was killed, so the command was killed too")
+            reporter.error("the guardian process was killed, so the command was killed too\(periodAdvice)")
             stopReason = "the guardian process was killed"
             return RunOutcome(loss == nil ? .failed : .lost)
         }

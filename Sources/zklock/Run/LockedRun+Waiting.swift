@@ -156,12 +156,14 @@ extension LockedRun {
             ContinuousClock.now - waitStart >= Self.announcementDelay
         else { return }
         isAnnounced = true
-        reporter.error(WaitingLine.announcement(queue))
+        // Waiting for another machine's run of a period is routine, and cron would send an email for this line.
+        let line = WaitingLine.announcement(queue)
+        if plan.firing == nil { reporter.error(line) } else { reporter.detail(line) }
     }
 
     // MARK: Failure to acquire the lock
 
-    mutating func handleFailure(_ error: any Error) async -> RunOutcome {
+    mutating func handleFailure(_ error: any Error) async -> RunOutcome? {
         if let interruption { return RunOutcome(signal: interruption) }
         guard case LockError.timedOut(let path, let ahead, let holder) = error else {
             reporter.error(Remedy.message(for: error))
@@ -171,13 +173,15 @@ extension LockedRun {
         }
         hasTimedOut = true
         let known = if let holder { holder } else { await self.holder(of: path) }
-        return await notObtained(path, ahead: ahead, holder: known)
+        return notObtained(path, ahead: ahead, holder: known)
     }
 
     /// Reports that the lock was not acquired in time. With `--conflict-exit-code 0`, a conflict counts as success and
     /// prints nothing, because cron emails any output. A timeout while disconnected never counts as success, because it
     /// is possible that no other client is running the job.
-    private func notObtained(_ path: NodePath, ahead: Int?, holder: Holder?) async -> RunOutcome {
+    ///
+    /// - Returns: `nil` if a `--once-per` run must first check what the holder is running.
+    private mutating func notObtained(_ path: NodePath, ahead: Int?, holder: Holder?) -> RunOutcome? {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
         // A `--try` run reaches this point only after a response from the servers, so its timeout always means a
         // conflict.
@@ -190,7 +194,9 @@ extension LockedRun {
         let text = "\(error)" + (isBlockedByEnclosingRun ? "; \(NestedLock.noPermitMessage)" : "")
         if plan.conflictExitCode == 0 { reporter.detail(text) } else { reporter.error(text) }
         if plan.conflictExitCode == 0, let firing = plan.firing, let ledger = try? client.map(plan.ledger) {
-            return await skipAfterConflict(firing, ledger, conflict: text)
+            let owner = holder?.owner.map { " by \($0)" } ?? ""
+            checkConflict(firing, ledger, description: "the lock \(path) was held\(owner)")
+            return nil
         }
         return .exit(plan.conflictExitCode)
     }
@@ -216,10 +222,10 @@ extension LockedRun {
         return RunOutcome(.failed)
     }
 
-    mutating func handleWaitTimeout() async -> RunOutcome? {
+    mutating func handleWaitTimeout() -> RunOutcome? {
         guard lease == nil, client != nil, interruption == nil else { return nil }
         hasTimedOut = true
         let holder = queue?.holder.map { Holder($0) }
-        return await notObtained(awaitedPath, ahead: ownNode.flatMap { queue?.ahead(of: $0) }, holder: holder)
+        return notObtained(awaitedPath, ahead: ownNode.flatMap { queue?.ahead(of: $0) }, holder: holder)
     }
 }

@@ -34,6 +34,8 @@ struct LockedRun {
         case mustEndEarly(reason: String)
         /// The command must not run in its `--once-per` period.
         case periodSkipped(Firing.Outcome)
+        /// The lock was not acquired, and the job's state shows what that means for the period.
+        case conflictChecked(Firing.Outcome, description: String, holderRepeats: Bool)
         /// The start of an attempt for the current period was recorded, or could not be.
         case attemptBegan(Result<JobAttempt, any Error>, Lease)
         /// The outcome of the attempt was recorded, unless there is an error.
@@ -88,6 +90,8 @@ struct LockedRun {
     var earlyEnd: String?
     /// Whether the lock is held, but the command cannot start until its attempt has been recorded.
     var isBeginningAttempt = false
+    /// Whether the wait for the lock has ended, and only the job's state remains to be read.
+    var isCheckingConflict = false
     /// The attempt for the current `--once-per` period, once its start has been recorded.
     var attempt: JobAttempt?
     /// Why zklock stopped the command or did not start it, for the job's record.
@@ -143,10 +147,12 @@ struct LockedRun {
             showWaiting()
             announce()
             scheduleTick()
+        case .acquired(let lease) where isCheckingConflict: Task { await lease.release() }
+        case .failed where isCheckingConflict, .waitTimedOut where isCheckingConflict: break
         case .acquired(let lease): return await handleGrant(lease)
         case .failed(let error): return await handleFailure(error)
         case .unreachable: return handleConnectTimeout()
-        case .waitTimedOut: return await handleWaitTimeout()
+        case .waitTimedOut: return handleWaitTimeout()
         case .blockedByEnclosingRun: return handleSelfDeadlock()
         case .signal(let number): return await handleSignal(number)
         case .guardian(let report): return pendingOutcome == nil ? await handleGuardianReport(report) : nil
@@ -156,6 +162,8 @@ struct LockedRun {
         case .holdForElapsed: return pendingOutcome
         case .mustEndEarly(let reason): stopCommand(because: reason)
         case .periodSkipped(let outcome): return skipPeriod(outcome)
+        case .conflictChecked(let outcome, let description, let holderRepeats):
+            return endAfterConflict(outcome, description: description, holderRepeats: holderRepeats)
         case .attemptBegan(let result, let lease): return await handleAttempt(result, lease)
         case .attemptFinished, .releaseEnded: break
         }

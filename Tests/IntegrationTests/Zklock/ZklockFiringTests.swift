@@ -29,7 +29,7 @@ import ZooKeeperLocks
                 let ended = try await zklock.runRetryingConnection(next + ["echo", "ran"])
                 expectOneLine(ended, status: 0, "is still running on", "--period")
                 #expect(ended.output == "")
-                #expect(try await zklock.run(["job", "show", "/x"]).error.contains("no attempt, because the run for"))
+                #expect(try await zklock.run(["job", "show", "/x"]).error.contains("no attempt, and the run for"))
             }
         }
     }
@@ -41,7 +41,7 @@ import ZooKeeperLocks
                 try await client.lock("/x").withLock { _ in
                     let arguments = ["run"] + options + Self.line.dropFirst(2) + ["true"]
                     let ended = try await Zklock(configuration).runRetryingConnection(arguments)
-                    #expect(ended.status == 0 && ended.error.contains("no process is known to be running"), "\(ended)")
+                    expectOneLine(ended, status: 0, "was held", "no process is known to be running")
                 }
             }
         }
@@ -75,7 +75,8 @@ import ZooKeeperLocks
     }
 
     @Test(arguments: [
-        ("TZ=Asia/Kathmandu", "", "other periods"), ("TZ=UTC CRON_TZ=Asia/Kathmandu", "", "CRON_TZ is Asia/Kathmandu"),
+        ("TZ=Asia/Kathmandu", "", "another schedule"),
+        ("TZ=UTC CRON_TZ=Asia/Kathmandu", "", "CRON_TZ is Asia/Kathmandu"),
         ("TZ=Asia/Kathmandu CRON_TZ=Asia/Tokyo", "TZ=UTC", ""), ("TZ=Etc/GMT CRON_TZ=UTC", "", ""),
     ])
     func machineWithOtherPeriodsWarns(environment: String, prefix: String, warning: String) async throws {
@@ -104,6 +105,11 @@ import ZooKeeperLocks
         let ended = try await Shell.run(
             "sh", "cd /; \"$ZKLOCK\" run \(options) /x -- true", Zklock(.quiet("127.0.0.1:1")))
         #expect(ended.status == 64 && ended.error.contains("in quotes"), "\(ended.error)")
+    }
+
+    @Test func missingSeparatorIsNotTakenForAnExpression() async throws {
+        let ended = try await Zklock(.quiet("127.0.0.1:1")).run(["run", "--once-per", "day", "x", "report", "a", "b"])
+        #expect(ended.status == 64 && !ended.error.contains("in quotes"), "\(ended.error)")
     }
 
     @Test func argumentsSurviveAPreloadedLibraryThatSetsAVariable() async throws {

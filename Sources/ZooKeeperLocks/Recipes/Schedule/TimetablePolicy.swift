@@ -34,6 +34,8 @@ struct TimetablePolicy: Sendable {
     mutating func needsPublishing(_ timetable: JobTimetable, over control: JobControlRecord?) -> Bool {
         let stored = control?.timetable
         if timetable == stored { published = timetable }
+        // Such a schedule has no next period in which to publish again.
+        if schedule.isOnRequest, let stored, !matches(stored) { return true }
         // With short periods, an operator on a slow link could otherwise never resume the job between two writes.
         if control?.pause != nil, published != nil, let old = stored?.next, let new = timetable.next,
             abs(new - old) < Self.lagWhilePaused

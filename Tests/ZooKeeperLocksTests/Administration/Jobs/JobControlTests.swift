@@ -7,6 +7,19 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 @Suite(.lightweight) struct JobControlTests {
+    @Test func onRequestInstanceReplacesAnotherTimetable() throws {
+        var (policy, control) = (TimetablePolicy(.onRequest), JobControlRecord())
+        let own = policy.timetable(at: 0, replacing: nil, record: nil)
+        policy.recordPublished(own)
+        for (stored, isReplaced) in [
+            (own, false), (JobTimetable(schedule: "every 1d", next: 1, isExternal: true), true),
+        ] {
+            control.timetable = stored
+            let publishes = policy.needsPublishing(own, over: control)
+            #expect(publishes == isReplaced)
+        }
+    }
+
     @Test func jobWithoutAScheduleRunsOnlyOnRequest() async throws {
         let job = JobFixture(at: january(1, 0))
         try await job.operate(on: .onRequest) { control in

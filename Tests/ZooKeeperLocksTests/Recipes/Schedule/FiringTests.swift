@@ -47,7 +47,8 @@ import ZooKeeper
         return String("\(verdict)".prefix { $0 != "(" })
     }
 
-    /// The verdicts are those with the lock, behind a running attempt, and behind any other holder.
+    /// The verdicts are those with the lock, behind a running attempt, and behind any other holder. A hyphen marks
+    /// a state that has no running attempt.
     @Test(
         arguments: [
             ([], "run - lockIsBusy"),

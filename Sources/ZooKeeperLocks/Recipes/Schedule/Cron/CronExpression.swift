@@ -23,7 +23,9 @@ package struct CronExpression: Hashable, Sendable {
         }
         let words = expression.split(whereSeparator: \.isWhitespace)
         zone = words.first.flatMap { word in
-            ["CRON_TZ=", "TZ="].first(where: word.hasPrefix).map { String(word.dropFirst($0.count)) }
+            ["CRON_TZ=", "TZ="].first(where: word.hasPrefix).map {
+                word.dropFirst($0.count).filter { !"\"'".contains($0) }
+            }
         }
         let text = words.dropFirst(zone == nil ? 0 : 1).joined(separator: " ")
         guard !text.hasPrefix("@") || Self.macros[text.lowercased()] != nil else {

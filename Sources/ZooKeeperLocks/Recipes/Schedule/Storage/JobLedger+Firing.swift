@@ -14,12 +14,15 @@ extension JobLedger {
         firing.outcome(in: try await store.readState(), lock: .unopposed)
     }
 
-    /// Returns the outcome of a firing that could not acquire the lock.
+    /// Returns the outcome of a firing that could not acquire the lock. Cancellation ends the wait.
     ///
     /// - Parameter limit: How long the holder has to record an attempt, and the servers have to respond.
-    package func outcome(ofConflict firing: Firing, within limit: Duration) async -> Firing.Outcome {
+    /// - Returns: The outcome at the time of the conflict, and the one after that wait.
+    package func outcomes(ofConflict firing: Firing, within limit: Duration) async -> (
+        first: Firing.Outcome, last: Firing.Outcome
+    ) {
+        let (first, isDone) = (Promise<Firing.Outcome>(), Promise<Void>())
         let latest = Locked(firing.outcome(in: nil, lock: .busy(isRunning: false)))
-        let isDone = Promise<Void>()
         let timer = TimerThread.shared.schedule(at: .now + limit) { isDone.resolve(()) }
         let reader = Task {
             defer { isDone.resolve(()) }
@@ -31,14 +34,20 @@ extension JobLedger {
                 ]
                 let (state, runs) = try await store.readRuns()
                 let outcome = firing.outcome(in: state, lock: .busy(isRunning: runs.first?.outcome == .running))
+                first.resolve(outcome)
                 latest.withLock { $0 = outcome }
                 if outcome.verdict == .lockIsBusy { await JobControl.wait(forAnyOf: watches, until: nil) }
             }
         }
-        await isDone.value()
+        await withTaskCancellationHandler {
+            await isDone.value()
+        } onCancel: {
+            isDone.resolve(())
+        }
         TimerThread.shared.cancel(timer)
         reader.cancel()
-        return latest.withLock { $0 }
+        let last = latest.withLock { $0 }
+        return (first.current ?? last, last)
     }
 
     /// Records the start of an attempt if the verdict is `run`.
