@@ -43,7 +43,7 @@ import ZooKeeper
                     Package: zklock
                     Version: \(version.dropFirst("zklock ".count).dropLast().replacing("-", with: "~"))-1
                     Depends: libzookeeper-st2 | libzookeeper-mt2
-                    Recommends: libssl3t64 | libssl3, libsasl2-2, libsasl2-modules
+                    Recommends: ca-certificates, tzdata, libssl3t64 | libssl3, libsasl2-2, libsasl2-modules
                     Suggests: libgssapi-krb5-2
                     \(version)/usr/bin/zklock run
 
