@@ -37,8 +37,8 @@ struct RequestTable {
         case reserved
         case cancelled
         case waiting(Entry)
-        /// The caller has stopped waiting, but the transport still has the request. The response ends its share of the
-        /// backlog, and determines whether its watch was set.
+        /// The caller has stopped waiting, but the transport still has the request. It counts towards the
+        /// backlog until its response arrives, and only that response shows whether the server has set its watch.
         case abandoned(Details)
     }
 

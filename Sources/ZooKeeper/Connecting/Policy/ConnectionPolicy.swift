@@ -8,7 +8,7 @@
 /// attempt that has ended are ignored.
 struct ConnectionPolicy: Sendable {
     struct Attempt: Hashable, Sendable {
-        /// Never zero.
+        /// Identifies the attempt within its transport. Numbers start at 1, so that 0 can stand for no connection.
         let number: UInt32
         let target: ServerTarget
     }

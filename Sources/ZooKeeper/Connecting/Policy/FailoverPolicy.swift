@@ -36,7 +36,7 @@ struct FailoverPolicy: Sendable {
     /// When the latest probe was opened, and for which silence.
     private var probe: (start: Uptime, silence: Session.Silence)?
     private var earliestProbe = Uptime.origin
-    /// When the latest probe was opened that was no faster than the session's own server.
+    /// The start of the latest slow probe. A probe is slow if the session's own server responds before the probe commits.
     private var lastSlowProbe: Uptime?
     private let jitter: Double
 

@@ -82,7 +82,8 @@ extension MachineDriver {
         failure.code == .tooManyWatches && configuration.recipe.isLongRunning
     }
 
-    /// Checks a znode that cannot be watched. If it still exists, a transient failure makes the machine try again.
+    /// Checks after a delay whether a znode that cannot be watched still exists. If it does, this reports `throttled`
+    /// to the machine, which then requests the watch again.
     private func poll(_ name: String, in queue: Int, _ entry: Entry) {
         TimerThread.shared.schedule(at: .now + .milliseconds(250)) { [self] in
             entry.session.submit(

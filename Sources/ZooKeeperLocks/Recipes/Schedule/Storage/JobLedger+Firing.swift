@@ -68,7 +68,8 @@ extension JobLedger {
                 let owner = Owner.current(label: $0.isEmpty ? nil : $0.prefix(scalars: 256))
                 return JobRequest(number: 0, owner: owner, scheduled: start, isDetached: true)
             }
-            // Keep the timetable of an application that is still running the job, and that of a later period.
+            // Do not replace the timetable if an application is still running the job, or if this run repeats an
+            // earlier period than the one that the timetable follows.
             let isTaken = state.control.value?.timetable.map {
                 !$0.isExternal && $0.next ?? 0 > now || request != nil && $0.next ?? 0 > end
             }
