@@ -107,7 +107,7 @@ def _build_ours_nio():
 
 def _build_floor(protocol, on_loop=False):
     install("gcc", "libc6-dev", "libzookeeper-mt-dev", "libzookeeper-st2")
-    program, names, options = _built("floor"), ["floor.c", "queue.c", "protocol.c"], ["-lzookeeper_mt"]
+    program, names, options = _built("floor"), ["floor.c", "keys.c", "queue.c", "protocol.c"], ["-lzookeeper_mt"]
     if on_loop:
         program, names, options = _built("floor-on-loop"), [*names, "loop.c"], ["-DON_LOOP", "-l:libzookeeper_st.so.2"]
     sources = [os.path.join(HERE, "floor", name) for name in names]
@@ -214,12 +214,12 @@ _AS_STRICT = "has no turns within a process: see W6"
 _COUNTED_ONCE = "counted with the build that is recommended"
 _NO_MALLOC = "allocates by other means than malloc, and runs on a machine of its own"
 _TIGHT_LOOP = "the C floors only lock in a tight loop"
-_KNOWN_PATHS = "the C floors only lock paths that they created before the measurement"
+_NEW_KEYS = "only floor-loop locks new keys, and it measures only the time for uncontended ones"
 
 
 def _floor(protocol, name=None, on_loop=False, **more):
     cannot = {"W5": _TIMES_ONLY, "W7": _TIMES_ONLY, "W8": "its names and data are shorter than a lock's need be", **more}
-    cannot["W12"] = cannot["W9-keys"] = cannot["W9-keys-allocations"] = _KNOWN_PATHS
+    cannot["W12-hot" if on_loop else "W12"] = cannot["W9-keys"] = cannot["W9-keys-allocations"] = _NEW_KEYS
     cannot["W9-timeout"] = cannot["W9-timeout-memory"] = "the C floors have no timeouts"
     cannot["W1-idle"] = cannot["W9-idle"] = _TIGHT_LOOP
     return Entry(f"floor-{name or protocol}", lambda: _build_floor(protocol, on_loop), cannot=cannot)

@@ -14,7 +14,7 @@ CRASH_TIMEOUT_MS = 4_000
 # How long all workloads may take together, in a full run and in a quick one, unless one round of each takes longer.
 ALL_SECONDS = (2400, 150)
 # The longest warm-up, in a full run and in a quick one. It ends earlier if the rates are stable.
-WARM_UP_SECONDS = (300, 120)
+WARM_UP_SECONDS = (900, 120)
 # A contender that has taken so long for one workload, in a full run and in a quick one, is left out of its later rounds.
 PATIENCE_SECONDS = (60, 2)
 # How long each contender warms up for a `keys` workload, in a full run and in a quick one.

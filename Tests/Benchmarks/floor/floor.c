@@ -1,5 +1,6 @@
 // The raw C client as a contender. Usage: floor fast|default|safe|armed|background SESSION-TIMEOUT-MS HOST:PORT...
 // Built with ON_LOOP it uses the C client's single-threaded build; see loop.h.
+#include "keys.h"
 #include "protocol.h"
 #include "queue.h"
 
@@ -264,6 +265,7 @@ int main(int count, char **arguments) {
         if (!strcmp(workload, "cycle")) cycle(line, path);
         else if (!strcmp(workload, "contend")) contend(line, path);
         else if (!strcmp(workload, "chain")) chain(line, path);
+        else if (!strcmp(workload, "keys")) lock_new_keys(session(0), line, path);
         else reply_error("no such workload here");
     }
     for (int i = 0; i < most_sessions; i++)
