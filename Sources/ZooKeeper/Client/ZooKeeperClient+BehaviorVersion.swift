@@ -2,7 +2,7 @@ extension ZooKeeperClient {
     /// Selects how a client reports cancellation, loss and outages, and when its lock calls join a long queue.
     ///
     /// A release never changes the results of an existing version, so an application opts in to improvements by choosing
-    /// a later one. Clients with different versions can share locks. The `ZooKeeperLocks` article "Configuration" lists
+    /// a later one. Clients with different versions can share locks. The `ZooKeeperLocks` article "Earlier versions" lists
     /// the differences.
     public struct BehaviorVersion: Hashable, Sendable, CustomStringConvertible {
         /// The name of the version, such as `v2`.

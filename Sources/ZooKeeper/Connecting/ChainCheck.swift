@@ -1,4 +1,3 @@
-#if NIOTransport
 /// Throws unless a server that has sent these certificates is trusted. Its own certificate comes first. A call can block.
 typealias ChainCheck = @Sendable (_ encodings: [[UInt8]], TLSHostName) throws(ConnectionFailure) -> Void
 
@@ -18,5 +17,4 @@ enum OpenSSLVerifier: Sendable {
 
     func convertPKCS12(_: CertificateFile, password: String) -> [UInt8]? { switch self {} }
 }
-#endif
 #endif

@@ -1,4 +1,4 @@
-#if canImport(Glibc) && NIOTransport
+#if canImport(Glibc)
 internal import CZooKeeperSupport
 import Locking
 

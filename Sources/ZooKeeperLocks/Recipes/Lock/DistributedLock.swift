@@ -145,7 +145,7 @@ public struct DistributedLock: Sendable {
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` or by `body`. Throws
     ///   ``LockError/lost(_:_:token:)`` if the lock was lost before the body finished. Cancelling the calling task
     ///   cancels the wait or the body, and this method then throws `CancellationError` unless the body returns a result.
-    ///   For the errors of `.v1`, see <doc:Configuration#Behaviour-versions>.
+    ///   For the errors of `.v1`, see <doc:EarlierVersions#Behaviour-version-1>.
     public func withLock<R>(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
