@@ -176,9 +176,9 @@ extension LockedRun {
         return notObtained(path, ahead: ahead, holder: known)
     }
 
-    /// Reports that the lock was not acquired in time. With `--conflict-exit-code 0`, a conflict counts as success and
-    /// prints nothing, because cron emails any output. A timeout while disconnected never counts as success, because it
-    /// is possible that no other client is running the job.
+    /// Reports that the lock was not acquired in time. With `--conflict-exit-code 0`, a conflict counts as success, and
+    /// prints nothing unless it leaves a period without a run. A timeout while disconnected never counts as success,
+    /// because it is possible that no other client is running the job.
     ///
     /// - Returns: `nil` if a `--once-per` run must first check what the holder is running.
     private mutating func notObtained(_ path: NodePath, ahead: Int?, holder: Holder?) -> RunOutcome? {
