@@ -5,7 +5,13 @@ import matplotlib
 matplotlib.use("Agg")
 from matplotlib import pyplot  # noqa: E402 - the backend first: there is no display
 
-_LEGEND = {"ours": "this package", "ours-limited": "this package, at most 1,000 waiting calls", "floor-loop": "raw C baseline", "curator": "Curator"}
+_LEGEND = {
+    "ours": "this package",
+    "ours-nio": "this package, over SwiftNIO",
+    "ours-limited": "this package, at most 1,000 waiting calls",
+    "floor-loop": "raw C baseline",
+    "curator": "Curator",
+}
 
 def _curves(summary, group, size_of):
     """For each contender the sizes and the figures of one group's workloads."""
