@@ -91,13 +91,14 @@ def chosen(parser, text, known, what):
     return list(seen.values())
 
 
-def setup(environment: dict, warm_up: dict | None, seconds: float) -> dict:
+def setup(environment: dict, behaviors: dict[str, str], warm_up: dict | None, seconds: float) -> dict:
     """Returns the description of the run that every report contains."""
     return {
         "when": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
         "command": " ".join(["Tests/Benchmarks/run", *sys.argv[1:]]),
         "seconds": round(seconds),
         "warm_up": warm_up,
+        "behaviors": behaviors,
         "machine": report.machine(),
         "versions": {name: server.version for name, server in environment.items() if hasattr(server, "version")},
     }
@@ -130,6 +131,9 @@ def main():
         ours = options.peers[0]
         if ours.missing:
             sys.exit(f"there is nothing to compare: {ours.missing}")
+        builds = [entry for entry in options.peers if entry.name in (contenders.OURS, "earlier") and not entry.missing]
+        behaviors = {entry.name: contenders.behavior(entry) for entry in builds}
+        print(report.behaviors(behaviors), flush=True)
         if options.cost:
             return cost.measure(stack, directory, ours)
         say(f"installed and built in {time.monotonic() - began:.0f} s")
@@ -145,7 +149,7 @@ def main():
         if options.overload:
             libraries = {entry.name: overload.measure(bench, entry, options.overload, options.runs) for entry in options.peers}
             took = time.monotonic() - began
-            files = overload_report.write(output_stem(options, "-overload"), setup(environment, warm_up, took), libraries)
+            files = overload_report.write(output_stem(options, "-overload"), setup(environment, behaviors, warm_up, took), libraries)
             return say(f"measured in {took:.0f} s; written: {' '.join(files)}")
         wanted = [workload for workload in options.workloads if workload.rounds[options.quick]]
         if options.ensemble:
@@ -157,7 +161,7 @@ def main():
         summary = report.summarise(bench, wanted)
         checks = targets.across(summary)
         took = time.monotonic() - began
-        document = {**setup(environment, warm_up, took), "workloads": summary, "across": checks}
+        document = {**setup(environment, behaviors, warm_up, took), "workloads": summary, "across": checks}
         stem = output_stem(options, "-counters" if options.counters else "-quick" if options.quick else "")
         files = report.write(stem, document) + plots.draw(summary, stem)
     print(report.table(summary, checks))

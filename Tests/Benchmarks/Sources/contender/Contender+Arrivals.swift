@@ -70,11 +70,9 @@ final class Arrivals: Sendable {
                 _ = record(due) { tally, wait in tally.waitCounts[schedule.bucket(of: wait)] += 1 }
             }
         } catch {
-            switch error as? LockError {
-            case .timedOut: break
-            case .session(let error) where error.code == .tooManyWaitingCalls: break
-            default: _ = record(due) { tally, _ in tally.failures += 1 }
-            }
+            // `record` ignores an error after the call's deadline. Before it, unavailable servers are a failure.
+            let category = (error as? LockError)?.category
+            if category != .busy, category != .overloaded { _ = record(due) { tally, _ in tally.failures += 1 } }
         }
     }
 

@@ -75,7 +75,7 @@ private final class Backlog: Sendable {
         do {
             try await lock.withLock("key-\(started.add(1, ordering: .relaxed).newValue)", timeout: timeout) { _ in }
         } catch {
-            if case LockError.timedOut = error { timedOut.add(1, ordering: .relaxed) }
+            if error.isTimeoutOrRejection { timedOut.add(1, ordering: .relaxed) }
         }
         ended.add(1, ordering: .releasing)
     }

@@ -5,11 +5,13 @@ import ZooKeeper
 actor Sessions {
     private let servers: [String]
     private let timeout: Duration
+    private let behavior: ZooKeeperClient.BehaviorVersion
     private var clients: [ZooKeeperClient] = []
 
-    init(servers: [String], timeout: Duration) {
+    init(servers: [String], timeout: Duration, behavior: ZooKeeperClient.BehaviorVersion) {
         self.servers = servers
         self.timeout = timeout
+        self.behavior = behavior
     }
 
     /// Returns the first `count` clients. Each is pinned to one server, so that every benchmarked library distributes
@@ -18,6 +20,7 @@ actor Sessions {
         while clients.count < count {
             var configuration = ZooKeeperClient.Configuration(servers: servers[clients.count % servers.count])
             configuration.sessionTimeout = timeout
+            configuration.behaviorVersion = behavior
             configuration.logger.logLevel = .error
             configuration.maximumWaitingCalls = getenv("ZOOKEEPER_WAITING_LIMIT").flatMap { Int(String(cString: $0)) }
             clients.append(try await ZooKeeperClient.connect(configuration))
