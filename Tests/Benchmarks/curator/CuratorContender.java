@@ -51,6 +51,8 @@ public final class CuratorContender {
                 return new KeysWorkload(this).perform(request);
             case "arrivals":
                 return new ArrivalsWorkload(session(0), request).perform();
+            case "fleet":
+                return FleetWorkload.perform(this, request);
             case "contend":
                 return contend(request);
             case "chain":

@@ -23,6 +23,7 @@ type request struct {
 	SettleMS   int     `json:"settle_ms"`
 	Waiters    int     `json:"waiters"`
 	Seconds    float64 `json:"seconds"`
+	Rate       float64 `json:"rate"`
 
 	keysRequest
 	Schedule schedule `json:"schedule"`

@@ -56,6 +56,8 @@ struct Contender {
         case .revisit: try await revisit(request, sessions)
         case .keys: try await keys(request, sessions)
         case .arrivals: try await arrivals(request, sessions)
+        case .demand: try await demand(request, sessions)
+        case .fleet: try await fleet(request, sessions)
         case .backlog: try await backlog(request, sessions)
         case .contend: try await contend(request, sessions)
         case .chain: try await chain(request, sessions)

@@ -3,7 +3,7 @@ import ZooKeeperLocks
 /// One request line from the coordinator; see the README. Fields that the workload does not need are omitted.
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
-        case cycle, revisit, keys, arrivals, backlog, contend, chain, idle, hold, wait
+        case cycle, revisit, keys, arrivals, demand, fleet, backlog, contend, chain, idle, hold, wait
     }
 
     var workload: Workload
@@ -32,6 +32,12 @@ struct Request: Codable, Sendable {
     /// If `true`, each key is locked with a plain lock at `path/key` instead of a keyed lock.
     var unkeyed: Bool?
     var schedule: Arrivals.Schedule?
+    var recipe: Recipe?
+    var calls: [ScheduledCall]?
+    /// The calls per second of all tasks together.
+    var rate: Double?
+    /// The keys that successive calls use instead of new ones.
+    var keys: [String]?
     /// If `true`, the response has no times, whose encoding would otherwise count as part of the work.
     var omitsTimes: Bool?
 
@@ -68,6 +74,7 @@ struct Response: Codable, Sendable {
     var idleCpuNs: Int64?
     var idleElapsedNs: Int64?
     var tally: Arrivals.Tally?
+    var outcomes: [ScheduledCall.Outcome]?
 }
 
 extension Duration {

@@ -1,0 +1,98 @@
+import Synchronization
+import ZooKeeper
+import ZooKeeperLocks
+
+/// The recipe that the `demand` and `fleet` workloads call; see PROTOCOL.md.
+struct Recipe: Codable {
+    enum Kind: String, Codable {
+        case lock, keyed, readWrite = "read-write", semaphore, batch
+    }
+
+    var kind: Kind
+    var permits: Int?
+    var batchSize: Int?
+    var bodySeconds: Double?
+    /// If `nil`, a call does not wait for other contenders.
+    var timeoutSeconds: Double?
+    /// The pause before a batch claim that waits tries again.
+    var retrySeconds: Double?
+}
+
+/// Calls a recipe with a body that sleeps, and counts the bodies that overlap although they must not.
+final class RecipeCaller: Sendable {
+    private let recipe: Recipe
+    private let path: String
+    /// How much of each key the running bodies occupy. A writer occupies the whole capacity, and other bodies one.
+    private let occupied = Mutex<[String: Int]>([:])
+    private let capacity: Int
+    let overlaps = Atomic(0)
+
+    init(_ recipe: Recipe, at path: String) {
+        (self.recipe, self.path) = (recipe, path)
+        capacity = recipe.kind == .readWrite ? Int(Int32.max) : recipe.permits ?? 1
+    }
+
+    /// Returns 1 if the body ran and 0 if the call was rejected as busy, or the fraction of a full batch that it got.
+    ///
+    /// - Parameter keys: The keys or items. The other recipes use `path/key` for the first key.
+    func call(_ keys: [String], writes: Bool = false, on client: ZooKeeperClient) async throws -> Double {
+        let timeout = recipe.timeoutSeconds.map { Duration.seconds($0) }
+        let weight = writes ? capacity : 1
+
+        func run(_ lock: some Lockable) async throws -> Double {
+            if let timeout { return try await lock.withLock(timeout: timeout) { _ in try await body(keys, weight) } }
+            return try await lock.withLockIfAvailable { _ in try await body(keys, weight) } ?? 0
+        }
+
+        switch recipe.kind {
+        case .lock: return try await run(client.lock("\(path)/\(keys[0])"))
+        case .semaphore: return try await run(client.semaphore("\(path)/\(keys[0])", permits: capacity))
+        case .readWrite:
+            let lock = try client.readWriteLock("\(path)/\(keys[0])")
+            return try await run(writes ? lock.writeLock : lock.readLock)
+        case .keyed: return try await lock(keys, of: client.keyedLock(path), timeout: timeout) ?? 0
+        case .batch: return try await claim(keys, from: client.batchClaim(path), until: .now + (timeout ?? .zero))
+        }
+    }
+
+    private func lock(_ keys: [String], of lock: KeyedLock, timeout: Duration?) async throws -> Double? {
+        switch (keys.count, timeout) {
+        case (1, nil): try await lock.withLockIfAvailable(keys[0]) { _ in try await body(keys) }
+        case (1, _): try await lock.withLock(keys[0], timeout: timeout) { _ in try await body(keys) }
+        case (_, nil): try await lock.withLocksIfAvailable(keys) { _ in try await body(keys) }
+        default: try await lock.withLocks(keys, timeout: timeout) { _ in try await body(keys) }
+        }
+    }
+
+    private func claim(_ items: [String], from claim: BatchClaim, until end: ContinuousClock.Instant) async throws
+        -> Double
+    {
+        let (size, pause) = (recipe.batchSize ?? 1, Duration.seconds(recipe.retrySeconds ?? 1))
+        while true {
+            let count = try await claim.withBatch(of: items, upTo: size) { batch in
+                let claimed = batch.items.map(\.id)
+                if !claimed.isEmpty { _ = try await body(claimed) }
+                return claimed.count
+            }
+            if count > 0 || .now + pause >= end { return Double(count) / Double(size) }
+            try await Task.sleep(for: pause)
+        }
+    }
+
+    private func body(_ keys: [String], _ weight: Int = 1) async throws -> Double {
+        occupy(keys, weight)
+        defer { occupy(keys, -weight) }
+        if let seconds = recipe.bodySeconds { try await Task.sleep(for: .seconds(seconds)) }
+        return 1
+    }
+
+    private func occupy(_ keys: [String], _ change: Int) {
+        occupied.withLock { occupied in
+            for key in keys {
+                let total = occupied[key, default: 0] + change
+                occupied[key] = total == 0 ? nil : total
+                if change > 0, total > capacity { overlaps.add(1, ordering: .relaxed) }
+            }
+        }
+    }
+}
