@@ -9,8 +9,12 @@ import sys
 import tempfile
 import time
 
-from . import contenders, cost, measure, overload, overload_report, plots, report, servers, targets, warmup, workloads
+from . import (
+    contenders, cost, demand, demand_report, fleet, measure, overload, overload_report, plots, report, servers, targets, warmup,
+    workloads,
+)
 from .measure import say
+from .processes import ContenderFailed
 
 
 def arguments():
@@ -36,11 +40,31 @@ def arguments():
         "--runs", metavar="N", type=int, choices=range(1, 100), default=1,
         help="with --overload, how often this package runs each step above its capacity; the median counts",
     )
-    parser.add_argument("--peers", metavar="LIST", help=f"of {','.join(e.name for e in contenders.ALL[1:])}; default: all")
+    parser.add_argument(
+        "--demand", metavar="ROWS", nargs="?", type=demand.parse_rows, const="all",
+        help="only each recipe's completed bodies at 1, 2 and 10 times its saturating demand; fails if a rate collapses; "
+        f"rows: {','.join(row.name for row in demand.ROWS)}, or groups such as semaphore or try; default: all",
+    )
+    parser.add_argument(
+        "--fleet", action="store_true",
+        help=f"only the rate, latency and server writes of calls from {fleet.SESSIONS} sessions; fails if a call takes too many writes",
+    )
+    parser.add_argument("--peers", metavar="LIST", help=f"of {','.join(e.name for e in contenders.ALL[1:])}, or none; default: all")
     parser.add_argument("--earlier", metavar="COMMIT", help="have this package as it was at COMMIT take part, too")
     parser.add_argument("--workloads", metavar="LIST", help=f"of {','.join(groups)}, or one such as W3a-100; default: all")
     parser.add_argument("--output", metavar="DIR", default=os.path.join(contenders.HERE, "results"), help="where results go")
     options = parser.parse_args()
+    if options.demand or options.fleet:
+        mode, peers = ("--fleet", fleet.PEERS) if options.fleet else ("--demand", ())
+        modes = ("demand", "fleet", "overload", "cost", "counters", "workloads", "quick")
+        if len(given := [f"--{name}" for name in modes if getattr(options, name)]) > 1:
+            parser.error(f"{' and '.join(given)} cannot be combined")
+        options.peers = options.peers or ",".join(peers) or "none"
+        supported = (*peers, "ours-threaded", "ours-nio", "none")
+        if not set(options.peers.split(",")) <= set(supported):
+            parser.error(f"{mode} supports only these peers: {', '.join(supported)}")
+    if options.demand:
+        options.round_trip = options.round_trip or demand.DEFAULT_ROUND_TRIP
     if options.overload:
         if options.cost or options.counters or options.workloads:
             parser.error("--overload cannot be combined with --cost, --counters or --workloads")
@@ -53,7 +77,7 @@ def arguments():
         options.quick = True
         options.peers = options.peers or "floor-fast"
         options.workloads = options.workloads or "W8,W9"
-    options.peers = chosen(parser, options.peers, {entry.name: [entry] for entry in contenders.ALL[1:]}, "peer")
+    options.peers = chosen(parser, options.peers, {entry.name: [entry] for entry in contenders.ALL[1:]} | {"none": []}, "peer")
     options.peers.insert(0, contenders.ALL[0])
     if options.earlier:
         options.peers.insert(1, contenders.earlier(options.earlier))
@@ -113,6 +137,29 @@ def output_stem(options: argparse.Namespace, suffix: str) -> str:
     return os.path.join(options.output, stem)
 
 
+def run_demand(options: argparse.Namespace, bench: measure.Bench, behaviors: dict[str, str]) -> None:
+    began, stem = time.monotonic(), output_stem(options, "-demand")
+    entries = [entry for entry in options.peers if not entry.missing]
+    rows = [(entry, demand.measure(bench, entry, row, options.round_trip)) for row in options.demand for entry in entries]
+    document = setup(bench.environment, behaviors, None, time.monotonic() - began)
+    demand_report.write(stem, document, [row for _, row in rows], options.round_trip)
+    conclude(stem, document, [failure for entry, row in rows if entry.name != "earlier" for failure in demand_report.failures(row)])
+
+
+def run_fleet(options: argparse.Namespace, bench: measure.Bench, behaviors: dict[str, str]) -> None:
+    began, stem = time.monotonic(), output_stem(options, "-fleet")
+    results = [result for entry in options.peers if not entry.missing for result in fleet.measure(bench, entry)]
+    document = setup(bench.environment, behaviors, None, time.monotonic() - began)
+    fleet.write(stem, document, results)
+    conclude(stem, document, [f"{row.call}, {row.load}: {row.writes:.2f} writes" for row in results if not row.is_met])
+
+
+def conclude(stem: str, document: dict, failures: list[str]) -> None:
+    say(f"\nmeasured in {document['seconds']} s; written: {stem}.*")
+    if failures:
+        sys.exit(f"not met: {'; '.join(failures)}")
+
+
 def main():
     options = arguments()
     # Whatever ends this program, what it started is ended on the way out.
@@ -142,6 +189,11 @@ def main():
         environment["witness"] = stack.enter_context(contextlib.closing(measure.Witness(environment["zookeeper"].addresses[0])))
         bench = measure.Bench(options.peers, environment, directory, options.quick)
         stack.callback(bench.close)
+        if options.demand or options.fleet:
+            try:
+                return (run_demand if options.demand else run_fleet)(options, bench, behaviors)
+            except (ContenderFailed, measure.Failed) as problem:
+                sys.exit(f"the measurement failed: {problem}")
         warm_up = None
         if not options.counters:
             warm_up = bench.warm_up()

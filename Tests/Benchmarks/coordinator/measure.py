@@ -38,6 +38,7 @@ def expected_grants(request: dict) -> int:
         "cycle": request.get("locks", 1) * request.get("cycles", 0),
         "revisit": request.get("locks", 1) * request.get("cycles", 0),
         "keys": request.get("tasks", 1) * request.get("cycles", 0),
+        "fleet": request.get("tasks", 1) * request.get("cycles", 0),
         "backlog": request.get("waiters") or request.get("tasks", 1) * request.get("cycles", 0),
         "contend": request.get("grants", 0),
         "chain": request.get("depth", 0) + 1,

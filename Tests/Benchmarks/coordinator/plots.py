@@ -87,6 +87,27 @@ def draw_overload(curves: dict[str, list[tuple[float, float, float]]], timeout_s
         axes.legend(fontsize=8)
     return _save(figure, path)
 
+def draw_demand(rows: dict[str, tuple[list[float], float]], factors: tuple[int, ...], path: str) -> str:
+    """Plots the rates of each row, such as `lock-wait`, relative to its ideal rate, with a panel for each recipe."""
+    recipes = {name: name.split()[0].rpartition("-")[0] for name in rows}
+    titles = list(dict.fromkeys(recipes.values()))
+    columns = min(3, len(titles))
+    lines = -(-len(titles) // columns)
+    figure = pyplot.figure(figsize=(4 * columns, 3.2 * lines))
+    for index, title in enumerate(titles):
+        axes = figure.add_subplot(lines, columns, index + 1)
+        for name, (rates, ideal) in rows.items():
+            if recipes[name] == title:
+                axes.plot(factors, [rate / ideal for rate in rates], marker="o", markersize=4, clip_on=False, label=name)
+        axes.set(title=title, xscale="log", ylim=(0, max(1.1, axes.get_ylim()[1])))
+        axes.set(xlabel="multiple of the saturating demand (log scale)", ylabel="completed bodies, of the ideal rate")
+        axes.set_xticks(factors, [f"{factor}×" for factor in factors])
+        axes.minorticks_off()
+        axes.yaxis.set_major_formatter("{x:.0%}")
+        axes.grid(True, alpha=0.25)
+        axes.legend(fontsize=8)
+    return _save(figure, path)
+
 def _save(figure, path):
     figure.tight_layout()
     figure.savefig(path, dpi=120)

@@ -164,6 +164,16 @@ def machine():
     }
 
 
+def write_table(stem: str, document: dict, rows: list[dict[str, str]], notes: list[str]) -> None:
+    """Prints a report that consists of one table, whose rows map headings to cells, and writes it with its data."""
+    cells = [list(rows[0]), ["---"] * len(rows[0]), *(row.values() for row in rows)]
+    text = "\n".join([heading(document), "", *(f"| {' | '.join(line)} |" for line in cells), "", *notes])
+    print(text, flush=True)
+    for extension, contents in (("md", text), ("json", json.dumps(document, indent=1))):
+        with open(f"{stem}.{extension}", "w") as file:
+            file.write(contents + "\n")
+
+
 def write(stem, document):
     """Writes both files; returns their names."""
     with open(f"{stem}.json", "w") as file:

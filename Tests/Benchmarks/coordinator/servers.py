@@ -27,6 +27,7 @@ class ZooKeeper:
     def __init__(self, directory, members):
         self.processes = []
         self.addresses = []
+        self.data_directory = os.path.join(directory, "zookeeper-1", "data")
         client_ports = processes.free_ports(members)
         quorum_ports = processes.free_ports(2 * members)
         java = os.environ.get("ZOOKEEPER_JAVA") or shutil.which("java")
@@ -181,6 +182,20 @@ class Etcd:
                 return b"true" in answer.read()
         except OSError:
             return False
+
+    @staticmethod
+    def _metric(address: str, name: str, label: str = "") -> int:
+        with urllib.request.urlopen(f"http://{address}/metrics", timeout=10) as response:
+            lines = response.read().decode().splitlines()
+        return round(sum(float(line.split()[-1]) for line in lines if line.startswith(name) and label in line))
+
+    def key_requests(self) -> int:
+        """The requests to the key-value service of all members, which excludes lease renewals."""
+        return sum(self._metric(address, "grpc_server_started_total", "etcdserverpb.KV") for address in self.addresses)
+
+    def writes(self) -> int:
+        """The committed Raft index."""
+        return self._metric(self.addresses[0], "etcd_server_proposals_committed_total")
 
     @property
     def version(self):
