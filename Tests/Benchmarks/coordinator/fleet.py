@@ -18,7 +18,7 @@ PEERS = ("curator", "etcd")
 SESSIONS = 50
 TASKS = 4 * SESSIONS
 PACED_RATE = 100
-SATURATED_SECONDS = 4
+SATURATED_SECONDS = 6
 WARM_UP_SECONDS = 8
 # How long a client gets to delete its empty paths after the last call.
 SETTLE_SECONDS = 0.5
@@ -118,7 +118,8 @@ class Fleet:
 
     def warm_up(self) -> float:
         """Opens the sessions, loads the server, and returns the last rate of calls for new keys."""
-        rate, end = float(TASKS), time.monotonic() + WARM_UP_SECONDS
+        rate = self.run(CASES[0], 1).calls_per_second
+        end = time.monotonic() + WARM_UP_SECONDS
         while time.monotonic() < end:
             rate = self.run(CASES[0], math.ceil(2 * rate / TASKS)).calls_per_second
         return rate

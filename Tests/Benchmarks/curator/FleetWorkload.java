@@ -2,7 +2,9 @@ import com.fasterxml.jackson.databind.JsonNode;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Phaser;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.recipes.locks.InterProcessLock;
 import org.apache.curator.framework.recipes.locks.InterProcessMultiLock;
@@ -20,14 +22,23 @@ final class FleetWorkload {
         GrantLog log = new GrantLog(1, 0);
         long[] times = new long[tasks * request.path("cycles").asInt(1)];
         CountDownLatch done = new CountDownLatch(tasks);
-        long begin = System.nanoTime();
+        // Starting the threads takes a large part of a short run, so the measurement begins when all are ready.
+        AtomicLong begin = new AtomicLong();
+        Phaser ready = new Phaser(tasks) {
+            @Override
+            protected boolean onAdvance(int phase, int parties) {
+                begin.set(System.nanoTime());
+                return true;
+            }
+        };
         for (int index = 0; index < tasks; index++) {
             int task = index;
             CuratorFramework session = contender.session(task % sessions);
             log.run(done, () -> {
+                ready.arriveAndAwaitAdvance();
                 for (int number = task; number < times.length; number += tasks) {
                     if (rate > 0) {
-                        TimeUnit.NANOSECONDS.sleep(begin + (long) (number / rate * 1e9) - System.nanoTime());
+                        TimeUnit.NANOSECONDS.sleep(begin.get() + (long) (number / rate * 1e9) - System.nanoTime());
                     }
                     long start = System.nanoTime();
                     List<InterProcessLock> mutexes = new ArrayList<>();
@@ -42,6 +53,6 @@ final class FleetWorkload {
             });
         }
         done.await();
-        return log.answer(System.nanoTime() - begin, times);
+        return log.answer(System.nanoTime() - begin.get(), times);
     }
 }
