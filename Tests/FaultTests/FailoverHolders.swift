@@ -55,7 +55,8 @@ struct FailoverHolders {
     }
 
     private mutating func add(_ number: Int, _ names: NameRecords) async throws {
-        var configuration = ZooKeeperClient.Configuration(servers: names.connectString).logging(to: log)
+        var configuration = ZooKeeperClient.Configuration(servers: names.connectString, behaviorVersion: testedBehavior)
+            .logging(to: log)
         let transports = ZooKeeperClient.TransportKind.built
         configuration.transport = transports[number % transports.count]
         let client = try ZooKeeperClient(configuration, makeTransport: nil, lookUp: names.resolve)

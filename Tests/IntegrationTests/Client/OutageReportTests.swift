@@ -28,7 +28,8 @@ import ZooKeeperTestKit
         async throws
     {
         let lines = Recorder<String>()
-        var configuration = ZooKeeperClient.Configuration(servers: "127.0.0.1:1").logging(to: lines)
+        var configuration = ZooKeeperClient.Configuration(servers: "127.0.0.1:1", behaviorVersion: testedBehavior)
+            .logging(to: lines)
         (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(3), .seconds(3))
         let client = try ZooKeeperClient(configuration)
         async let read = #expect(throws: ZooKeeperError.self) { try await client.get(.root) }

@@ -25,9 +25,24 @@ import ZooKeeperLocks
         }
     }
 
-    @Test(arguments: [Duration.nanoseconds(-1), .seconds(-1), .seconds(Int64.min), .seconds(Int64.min) * 2])
-    func negativeTimeoutIsRejected(timeout: Duration) async throws {
+    static let negativeTimeouts = [
+        Duration.nanoseconds(-1), .seconds(-1), .seconds(Int64.min), .seconds(Int64.min) * 2,
+    ]
+
+    @Test(.disabled(if: testedBehavior == .v1), arguments: negativeTimeouts)
+    func negativeTimeoutCountsAsZero(timeout: Duration) async throws {
         try await SharedServer.withClient { client in
+            let lock = try client.lock("/lock")
+            let lease = try await lock.acquire(timeout: timeout)
+            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: timeout) }
+            #expect(error?.category == .busy)
+            await lease.release()
+        }
+    }
+
+    @Test(arguments: negativeTimeouts)
+    func negativeTimeoutIsRejectedInVersion1(timeout: Duration) async throws {
+        try await SharedServer.withClient(behavior: .v1) { client in
             let lock = try client.lock("/lock")
             let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: timeout) }
             #expect(error?.session?.code == .invalidArgument)

@@ -25,7 +25,10 @@ import ZooKeeperTestKit
                     do {
                         await (try await acquire(timeout: .seconds(2))).release()
                         Issue.record("granted while another contender held the lock")
-                    } catch LockError.timedOut {}
+                    } catch LockError.timedOut {
+                    } catch let error where error.isTimeoutWithoutResponse(of: lock.path) {
+                        // Since `.v2`, the call reports the outage if a request has already revealed it.
+                    }
                     return ContinuousClock.now - start
                 }
                 try await waitForChildren(of: lock, count: 2)
@@ -59,7 +62,8 @@ import ZooKeeperTestKit
     }
 
     @Test func timedOutWaitersDoNotLeakWatches() async throws {
-        try await SharedServer.withClient { client in
+        // Later versions treat a timeout below 10 ms as zero, so it would not interrupt a wait.
+        try await SharedServer.withClient(behavior: .v1) { client in
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
             for _ in 0..<500 { _ = try? await lock.acquire(timeout: .milliseconds(1)) }

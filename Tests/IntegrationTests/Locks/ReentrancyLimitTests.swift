@@ -188,9 +188,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func negativeTimeoutIsRejectedInNestedCall() async throws {
+    @Test func negativeTimeoutInNestedCallIsRejectedOnlyInVersion1() async throws {
         try await Reentrant.withLock { lock in
-            try await lock.withLock { _ in
+            try await lock.withLock { outer in
+                guard testedBehavior == .v1 else {
+                    let token = try await lock.withLock(timeout: .seconds(-1)) { $0.fencingToken }
+                    return #expect(token == outer.fencingToken)
+                }
                 let error = await #expect(throws: LockError.self) {
                     try await lock.withLock(timeout: .seconds(-1)) { _ in }
                 }

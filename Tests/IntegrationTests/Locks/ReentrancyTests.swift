@@ -192,7 +192,7 @@ import ZooKeeperTestKit
                 #expect(holder?.node == outer.node)
                 let cancelled = Task { try await lock.withLock { _ in } }
                 cancelled.cancel()
-                await #expect(throws: LockError.cancelled(lock.path)) { try await cancelled.value }
+                await expectUntypedCancellation(of: cancelled, at: lock.path)
                 // The calls that timed out or were cancelled do not block later ones.
                 let last = Task { try await lock.withLock { $0.fencingToken } }
                 proceed.yield()

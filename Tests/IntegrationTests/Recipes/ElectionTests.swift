@@ -78,7 +78,7 @@ import ZooKeeperTestKit
             while seen.all.isEmpty { await Task.yield() }
             for number in 0..<5 {
                 let error = await #expect(throws: LockError.self) {
-                    try await candidate("\(number)", client).campaign(timeout: .milliseconds(10))
+                    try await candidate("\(number)", client).campaign(timeout: busyTimeout)
                 }
                 let isTimedOut = if case .timedOut? = error { true } else { false }
                 #expect(isTimedOut, "\(error as Any)")

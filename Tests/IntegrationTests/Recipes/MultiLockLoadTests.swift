@@ -203,7 +203,8 @@ import ZooKeeperTestKit
     }
 
     @Test func randomCancellationsAndTimeoutsLeaveNoNodes() async throws {
-        try await SharedServer.withRoot { configuration in
+        // Later versions treat a timeout below 10 ms as zero, so it would not interrupt a wait.
+        try await SharedServer.withRoot(behavior: .v1) { configuration in
             let ledger = Ledger()
             let paths = Self.paths(4)
             let outcomes = Recorder<String>()

@@ -65,7 +65,8 @@ import ZooKeeperTestKit
     }
 
     @Test func randomCancellationsAndTimeoutsLeaveTheDirectoryEmpty() async throws {
-        try await SharedServer.withRoot { configuration in
+        // Later versions treat a timeout below 10 ms as zero, so it would not interrupt a wait.
+        try await SharedServer.withRoot(behavior: .v1) { configuration in
             // Exercise handovers both between sessions and within a session.
             var locks: [DistributedLock] = []
             for _ in 0..<4 { locks.append(try await ZooKeeperClient.connect(configuration).lock("/lock")) }

@@ -25,11 +25,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func bodyErrorTakesPrecedenceOverLockLoss() async throws {
+    @Test func bodyErrorTakesPrecedenceOverLockLossOnlyInVersion1() async throws {
         struct BodyError: Error {}
         try await SharedServer.withClient { client in
             let server = try await SharedServer.server.value
-            await #expect(throws: BodyError.self) {
+            let error = await #expect(throws: (any Error).self) {
                 try await client.lock("/lock").withLock { _ in
                     // Expiring the session loses the lock, which cancels this call too.
                     try? await server.expireSession(of: client)
@@ -37,6 +37,7 @@ import ZooKeeperTestKit
                     throw BodyError()
                 }
             }
+            #expect(testedBehavior == .v1 ? error is BodyError : (error as? LockError)?.category == .lost)
             await #expect(throws: BodyError.self) { try await client.lock("/lock").withLock { _ in throw BodyError() } }
             try await expectNoChildren(at: NodePath("/lock"), client)
         }

@@ -19,7 +19,7 @@ struct RolledBack: Error {
 
 extension ZooKeeperClient.BehaviorVersion {
     var configuration: ZooKeeperClient.Configuration {
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.behaviorVersion = self
         return configuration
     }

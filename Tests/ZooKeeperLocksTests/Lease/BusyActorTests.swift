@@ -57,7 +57,7 @@ import ZooKeeperTestKit
     ) async throws {
         let ensemble = MemoryEnsemble(tickTime: .milliseconds(500))
         let other = try await ensemble.connect()
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.sessionTimeout = timeout
         let client = try await ensemble.connect(configuration)
         try await body(ensemble, other, client)

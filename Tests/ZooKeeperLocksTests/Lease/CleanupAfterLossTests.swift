@@ -129,7 +129,7 @@ import ZooKeeperTestKit
     @Test(arguments: [nil, Duration.seconds(2)])
     func jobIsNotReportedWhileItsOutcomeIsRecorded(maximumHold: Duration?) async throws {
         let (lines, ensemble) = (Recorder<String>(), MemoryEnsemble(tickTime: .seconds(1)))
-        let configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(4)).logging(to: lines)
+        let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(4)).logging(to: lines)
         try await ensemble.with(configuration) { client in
             let options = ScheduledJob.Options(makesUpMissedPeriod: true, maximumHold: maximumHold)
             let job = try client.schedule("/job", every: .seconds(1_000_000), options: options)

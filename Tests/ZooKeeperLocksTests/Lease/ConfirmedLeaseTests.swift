@@ -22,7 +22,7 @@ import ZooKeeperTestKit
     /// The handshake is recent enough to confirm a short lease, and the first write yields a longer but provisional
     /// one.
     @Test func firstWriteOfASessionDoesNotConfirmTheLease() async throws {
-        try await MemoryEnsemble().with(MemoryEnsemble.configuration.with(sessionTimeout: Self.timeout)) { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.with(sessionTimeout: Self.timeout)) { client in
             try await Task.sleep(for: Self.timeout * 0.7)
             let lease = try await acquire(.lock, client)
             let until = lease.validUntil
@@ -36,7 +36,7 @@ import ZooKeeperTestKit
     @Test(arguments: LeaseEndTests.LeaseKind.allCases)
     func provisionalExtensionDoesNotApplyToAConfirmedLease(kind: LeaseEndTests.LeaseKind) async throws {
         let ensemble = MemoryEnsemble()
-        try await ensemble.with(MemoryEnsemble.configuration.with(sessionTimeout: Self.timeout)) { client in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(sessionTimeout: Self.timeout)) { client in
             let (lease, other) = (try await acquire(kind, client), try await client.lock("/plain").acquire())
             let (events, otherEvents) = (lease.events, other.events)
             let session = try #require(client.keeper.currentSession)

@@ -18,7 +18,7 @@ import Darwin
 
     /// Returns a configuration whose request timeout is much longer than a lease.
     static func longRequestTimeout(_ lines: Recorder<String>) -> ZooKeeperClient.Configuration {
-        var configuration = MemoryEnsemble.configuration.logging(to: lines)
+        var configuration = MemoryEnsemble.testConfiguration.logging(to: lines)
         configuration.sessionTimeout = .seconds(2)
         configuration.requestTimeout = .seconds(60)
         return configuration
@@ -166,7 +166,7 @@ import Darwin
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)), arguments: LeaseKind.allCases)
     func retainedLostLeaseDoesNotBlockTheNextAcquire(kind: LeaseKind) async throws {
         let ensemble = MemoryEnsemble()
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.sessionTimeout = .seconds(4)
         try await ensemble.with(configuration) { client in
             @Sendable func acquire() async throws -> Lease {

@@ -18,7 +18,7 @@ import ZooKeeperTestKit
     }
 
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100))) func mistakesOfTheCallerAreInvalidUse() async throws {
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.maximumEphemeralBytes = 1000
         try await MemoryEnsemble().with(configuration) { client in
             let (keys, lock) = (try client.keyedLock("/keys"), try client.lock("/lock"))

@@ -11,7 +11,7 @@ import ZooKeeperTestKit
     private let lines = Recorder<String>()
 
     private func withClient(_ body: (ZooKeeperClient) async throws -> Void) async throws {
-        let client = try await ensemble.connect(MemoryEnsemble.configuration.logging(to: lines))
+        let client = try await ensemble.connect(MemoryEnsemble.testConfiguration.logging(to: lines))
         try await body(client)
         await client.close()
     }
@@ -50,7 +50,7 @@ import ZooKeeperTestKit
             async let waiter = client.lock("/lock", options: .init(maximumHold: .seconds(1))).acquire()
             try await waitForChildren(of: previous.path, client, count: 2)
             // Let the wait last long enough to be noticed if it were counted.
-            #expect(try await client.lock("/lock").tryAcquire(timeout: .milliseconds(300)) == nil)
+            #expect(try await client.lock("/lock").tryAcquire(timeout: max(busyTimeout, .milliseconds(300))) == nil)
             let start = ContinuousClock.now
             await previous.release()
             let lease = try await waiter

@@ -17,7 +17,7 @@ import ZooKeeperTestKit
 
     private func withClient(_ body: (ZooKeeperClient) async throws -> Void) async throws {
         let client = try await withMetricsFactory(metrics) {
-            try await ensemble.connect(MemoryEnsemble.configuration.logging(to: lines))
+            try await ensemble.connect(MemoryEnsemble.testConfiguration.logging(to: lines))
         }
         try await body(client)
         await client.close()
@@ -43,7 +43,7 @@ import ZooKeeperTestKit
     }
 
     @Test func rejectedCallsHaveTheirOwnOutcome() async throws {
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.maximumWaitingCalls = 1
         let client = try await withMetricsFactory(metrics) { try await ensemble.connect(configuration) }
         let orders = try client.keyedLock("/orders", options: named("orders"))
@@ -65,7 +65,7 @@ import ZooKeeperTestKit
             let initial = series.count
             let first = try await orders.acquire("1")
             #expect(try await orders.tryAcquire("1") == nil)
-            #expect(try await orders.tryAcquire("1", timeout: .milliseconds(1)) == nil)
+            #expect(try await orders.tryAcquire("1", timeout: busyTimeout) == nil)
             let isQueued = Promise<Void>()
             let next = Task { try await orders.acquire("1") { _ in isQueued.resolve(()) } }
             await isQueued.value()
@@ -221,7 +221,7 @@ import ZooKeeperTestKit
     }
 
     @Test func sessionGaugesShowTheLeaseTheBudgetsAndWaitingCalls() async throws {
-        var configuration = MemoryEnsemble.configuration.logging(to: lines)
+        var configuration = MemoryEnsemble.testConfiguration.logging(to: lines)
         configuration.maximumEphemeralBytes = 10_000
         let client = try await withMetricsFactory(metrics) { try await ensemble.connect(configuration) }
         let orders = try client.keyedLock("/orders")

@@ -98,7 +98,7 @@ import ZooKeeperTestKit
 
     @Test func readOnlyClientGetsStoredResult() async throws {
         let ensemble = MemoryEnsemble()
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "owner", password: "x")]
         try await ensemble.with(configuration) { owner in
             try await ensemble.with { reader in

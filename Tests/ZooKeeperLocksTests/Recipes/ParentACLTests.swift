@@ -59,7 +59,7 @@ import ZooKeeperTestKit
 
     @Test(arguments: recipes) func privatePathGetsParentsWithOpenACL(recipe: Recipe) async throws {
         let ensemble = MemoryEnsemble()
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "ann", password: "a")]
         try await ensemble.with(configuration) { ann in
             try await recipe.use(ann, [.creator])
@@ -124,7 +124,7 @@ import ZooKeeperTestKit
     /// chroot.
     @Test func deletedChrootIsRecreatedAsPersistent() async throws {
         let ensemble = MemoryEnsemble(containerCheckInterval: .milliseconds(50))
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.servers = "memory:2181/app"
         try await ensemble.with { outside in
             let root = try NodePath("/app")

@@ -135,7 +135,8 @@ import ZooKeeperTestKit
             let timeoutError = await #expect(throws: LockError.self) {
                 try await once.value(timeout: .milliseconds(250)) { _ in [1] }
             }
-            if case .timedOut = timeoutError {} else { Issue.record("\(timeoutError as Any)") }
+            let path = try once.path.appending("lock")
+            #expect(timeoutError?.isTimeoutWithoutResponse(of: path) == true, "\(timeoutError as Any)")
             // With a zero timeout, the call waits for a single response and does not retry.
             let requestError = await #expect(throws: LockError.self) {
                 try await once.value(timeout: .zero) { _ in [1] }
@@ -143,8 +144,7 @@ import ZooKeeperTestKit
             #expect(requestError?.session?.code == .requestTimedOut)
             let waiting = Task { try await once.value { _ in [1] } }
             waiting.cancel()
-            let cancelled = await #expect(throws: LockError.self) { try await waiting.value }
-            if case .cancelled = cancelled {} else { Issue.record("\(cancelled as Any)") }
+            await expectUntypedCancellation(of: waiting, at: once.path)
             try await ensemble.reconnect(client)
         }
     }

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 /// Tests that each lock type's `tryAcquire(timeout:)` and `with…IfAvailable(timeout:)` methods return `nil` on timeout
 /// and leave no znode in the queue.
 @Suite(.lightweight) struct TryAcquireTimeoutTests {
-    private let shortTimeout = Duration.milliseconds(20)
+    private let shortTimeout = busyTimeout
     /// Long enough to acquire a free lock even on a busy machine.
     private let longTimeout = Duration.seconds(60)
 
@@ -42,8 +42,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func negativeTimeoutIsRejected() async throws {
-        try await MemoryEnsemble().with { client in
+    @Test func negativeTimeoutIsRejectedInVersion1() async throws {
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v1)) { client in
             let error = await #expect(throws: LockError.self) {
                 try await client.lock("/lock").tryAcquire(timeout: .seconds(-1))
             }

@@ -10,7 +10,7 @@ import ZooKeeperTestKit
     @Test(arguments: ["memory:2181", "memory:2181/app"], [false, true])
     func clientsConnectAndTakeLocks(servers: String, existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
-        var annConfiguration = MemoryEnsemble.configuration
+        var annConfiguration = MemoryEnsemble.testConfiguration
         annConfiguration.credentials = [.digest(user: "ann", password: "secret")]
         try await ensemble.with(annConfiguration) { ann in
             let root = try NodePath(servers == "memory:2181" ? "/" : "/app")
@@ -18,7 +18,7 @@ import ZooKeeperTestKit
             try await ann.create(root.appending("open"))
             try await ann.setACL([.creator], of: root)
         }
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.servers = servers
         configuration.connectTimeout = .seconds(5)
         try await ensemble.with(configuration) { client in
@@ -36,7 +36,7 @@ import ZooKeeperTestKit
 
     @Test(arguments: [false, true]) func missingChrootIsStillDetected(existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.servers = "memory:2181/app"
         await expect(.chrootMissing) { try await ensemble.connect(configuration) }
     }

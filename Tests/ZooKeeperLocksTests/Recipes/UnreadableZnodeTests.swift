@@ -42,7 +42,7 @@ import ZooKeeperTestKit
     ]
 
     private func client(_ user: String, of ensemble: MemoryEnsemble) async throws -> ZooKeeperClient {
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: user, password: user)]
         return try await ensemble.connect(configuration)
     }
@@ -88,7 +88,7 @@ import ZooKeeperTestKit
     /// rejects.
     @Test(arguments: recipes) func waiterSurvivesRejectedCredential(recipe: Recipe) async throws {
         let ensemble = MemoryEnsemble(tickTime: .milliseconds(100))
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.sessionTimeout = .seconds(1)
         try await ensemble.with(configuration) { holder in
             let held = try await recipe.acquire(holder, DistributedLock.Options())

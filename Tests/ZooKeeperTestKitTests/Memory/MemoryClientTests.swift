@@ -23,7 +23,7 @@ import ZooKeeperTestKit
 
     @Test func createRootCreatesChroot() async throws {
         let ensemble = MemoryEnsemble()
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.servers = "zk1:2181,zk2:2181/prod/shop"
         for _ in 0..<2 { try await ensemble.createRoot(configuration) }
         try await ensemble.with(configuration) { client in
@@ -48,7 +48,7 @@ import ZooKeeperTestKit
 
     @Test func chrootHidesRestOfTree() async throws {
         let ensemble = MemoryEnsemble()
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.servers = "memory:2181/app"
         await expect(.chrootMissing) { try await ensemble.connect(configuration) }
         try await ensemble.with { outside in
@@ -158,7 +158,7 @@ import ZooKeeperTestKit
 
     @Test func credentialsSurviveReconnect() async throws {
         let ensemble = MemoryEnsemble()
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "user", password: "secret")]
         let path = try NodePath("/mine")
         try await ensemble.with(configuration) { client in

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 @Suite(.lightweight) struct SessionTimeoutWarningTests {
     @Test func defaultTimeoutIsFourTicksOfAStockServer() {
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.tickTime = .seconds(3)
         #expect(configuration.warning(forNegotiatedTimeout: configuration.sessionTimeout) == nil)
         #expect(configuration.warning(forNegotiatedTimeout: .seconds(10))?.contains("at least 12") == true)
@@ -14,7 +14,7 @@ import ZooKeeperTestKit
 
     @Test func raisedTimeoutLogsTheTimeoutToUse() async throws {
         let lines = Recorder<String>()
-        let configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(4)).logging(to: lines)
+        let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(4)).logging(to: lines)
         try await MemoryEnsemble(tickTime: .seconds(3)).with(configuration) { client in
             #expect(client.sessionTimeout == .seconds(6))
             let warning = try await lines.line(containing: "raised the session timeout")

@@ -65,7 +65,7 @@ import ZooKeeperTestKit
     @Test(arguments: [HoldingRecipe.lock, .writeLock, .permit, .multiLock, .stripe, .election])
     func cycleIsLoggedAndReportedAndEndsWithItsVictim(_ recipe: HoldingRecipe) async throws {
         let lines = Recorder<String>()
-        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             let (first, second) = (try recipe.queue(at: "/a"), try recipe.queue(at: "/b"))
             async let survivor: Void = recipe.run(on: client, at: "/a") { _ in
                 try await waitForChildren(of: second, client, count: 1)

@@ -199,7 +199,7 @@ import ZooKeeperTestKit
             let semaphore = try client.semaphore("/s", permits: 2)
             let lease = try await semaphore.acquire()
             let error = await #expect(throws: LockError.self) {
-                try await client.changePermits(of: "/s", to: 3, timeout: .milliseconds(50))
+                try await client.changePermits(of: "/s", to: 3, timeout: busyTimeout)
             }
             if case .timedOut? = error {} else { Issue.record("\(error as Any)") }
             #expect(lease.isHeld)

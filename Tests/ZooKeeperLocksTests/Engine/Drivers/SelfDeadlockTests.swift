@@ -62,7 +62,7 @@ import ZooKeeperTestKit
     @Test(arguments: waitingRecipes)
     func childTaskThatWaitsForItsBodyLogsAWarningAndCanBeCancelled(_ recipe: HoldingRecipe) async throws {
         let lines = Recorder<String>()
-        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             try await recipe.run(on: client) { lease in
                 try await withThrowingTaskGroup { group in
                     group.addTask { try await recipe.run(on: client) { _ in } }
@@ -78,7 +78,7 @@ import ZooKeeperTestKit
     /// The check for a deadlock runs after a request from the body's own task would have thrown.
     @Test func childTaskWaitsBehindAWaiterThatNeedsTheOuterPermit() async throws {
         let lines = Recorder<String>()
-        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             let semaphore = try client.semaphore("/permits", permits: 2)
             try await semaphore.withPermits { lease in
                 let waiter = Task.detached { try await semaphore.withPermits(2) { _ in } }
@@ -103,7 +103,7 @@ import ZooKeeperTestKit
     @Test(arguments: waitingRecipes)
     func nestedWaitWithATimeoutTimesOutAndNamesTheCause(_ recipe: HoldingRecipe) async throws {
         let lines = Recorder<String>()
-        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             try await recipe.run(on: client) { _ in
                 for timeout in [Duration.zero, .seconds(1)] {
                     let error = await #expect(throws: LockError.self) {
@@ -137,7 +137,7 @@ import ZooKeeperTestKit
 
     @Test func unstructuredTaskThatWaitsLongForItsParentBodyLogsAWarning() async throws {
         let lines = Recorder<String>()
-        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             let lock = try client.lock("/lock")
             let later = try await lock.withLock { _ in
                 let later = Task { try await lock.withLock { _ in } }

@@ -108,6 +108,12 @@ import ZooKeeper
                 let found = error?.session?.code
                 #expect(found == code, "call \(index): \(error as Any)")
             }
+            guard testedBehavior == .v1 else {
+                let error = await #expect(throws: LockError.self) {
+                    try await client.lock("/a").tryAcquire(timeout: timeout)
+                }
+                return #expect(error?.session?.code == code)
+            }
             let lease = try await client.lock("/a").tryAcquire(timeout: timeout)
             #expect(lease == nil)
         }

@@ -11,7 +11,7 @@ import ZooKeeperTestKit
     private static let limit = 32_000
 
     private var configuration: ZooKeeperClient.Configuration {
-        var configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(600))
+        var configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600))
         configuration.logger.logLevel = .critical
         configuration.requestTimeout = .seconds(600)
         configuration.maximumEphemeralBytes = Self.limit
@@ -151,7 +151,14 @@ import ZooKeeperTestKit
             let lock = try client.lock("/waiting/" + name(0) + name(1))
             let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(50)) }
             #expect(error?.session?.code == .tooManyEphemeralNodes && "\(error as Any)".contains("timeout"))
-            #expect(try await lock.tryAcquire(timeout: .milliseconds(50)) == nil)
+            if testedBehavior == .v1 {
+                #expect(try await lock.tryAcquire(timeout: .milliseconds(50)) == nil)
+            } else {
+                let error = await #expect(throws: LockError.self) {
+                    try await lock.tryAcquire(timeout: .milliseconds(50))
+                }
+                #expect(error?.session?.code == .tooManyEphemeralNodes)
+            }
 
             let cancelled = Task { try await lock.acquire() }
             try await waitForQueuedCalls(1, leases[0])

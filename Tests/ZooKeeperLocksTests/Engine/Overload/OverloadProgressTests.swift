@@ -13,7 +13,7 @@ import ZooKeeperTestKit
     private let patience = Duration.seconds(30)
 
     private func configuration(limit: Int = 32_000) -> ZooKeeperClient.Configuration {
-        var configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(600))
+        var configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600))
         configuration.logger.logLevel = .critical
         configuration.requestTimeout = .seconds(600)
         configuration.maximumEphemeralBytes = limit
@@ -136,7 +136,7 @@ import ZooKeeperTestKit
                 async let second = other.lock("/leader").acquire()
                 try await waitForChildren(of: election.path, client, count: 2)
                 let error = await #expect(throws: LockError.self) {
-                    try await election.campaign(timeout: .milliseconds(200))
+                    try await election.campaign(timeout: max(busyTimeout, .milliseconds(200)))
                 }
                 try #require(error?.isTimeout == true)
                 try await waitForChildren(of: election.path, client, count: 2)

@@ -138,10 +138,11 @@ import ServiceLifecycleTestKit
             await testGracefulShutdown { trigger in
                 trigger.triggerGracefulShutdown()
                 while !ServiceShutdown.hasBegun { await Task.yield() }
-                let error = await #expect(throws: LockError.self) {
+                let error = await #expect(throws: (any Error).self) {
                     try await recipe.run(on: client, timeout: .seconds(600)) { _ in }
                 }
-                #expect("\(error as Any)".contains("shutting down"))
+                guard testedBehavior == .v1 else { return #expect(error is CancellationError) }
+                #expect(error is LockError && "\(error as Any)".contains("shutting down"))
             }
             mayRelease.resolve(())
             try await busy.value

@@ -93,7 +93,7 @@ import ZooKeeperTestKit
 
     @Test func bodyThatNeverStopsDelaysTheCloseByOneSessionTimeout() async throws {
         let lines = Recorder<String>()
-        let configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(3)).logging(to: lines)
+        let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(3)).logging(to: lines)
         let client = try await MemoryEnsemble().connect(configuration)
         let work = SlowToStop()
         let holder = Task { try await client.lock("/lock").withLock { _ in try await work.run() } }

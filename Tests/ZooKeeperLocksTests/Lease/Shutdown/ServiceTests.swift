@@ -51,9 +51,14 @@ import ZooKeeperTestKit
                 try await waitForChildren(of: NodePath("/once/lock"), client, count: 2)
                 _ = await isQueued.valueUnlessCancelled()
                 trigger.triggerGracefulShutdown()
-                for task in waiting {
+                let hasUntypedThrows = [true, false, false, true]
+                for (task, isUntyped) in zip(waiting, hasUntypedThrows) {
                     let error = await #expect(throws: (any Error).self) { try await task.value }
-                    #expect("\(error as Any)".contains("shutting down"))
+                    if isUntyped, testedBehavior != .v1 {
+                        #expect(error is CancellationError)
+                    } else {
+                        #expect("\(error as Any)".contains("shutting down"))
+                    }
                 }
                 // During the shutdown, a task can still acquire a free lock, but does not wait for a busy one.
                 try await client.lock("/free").withLock { _ in }

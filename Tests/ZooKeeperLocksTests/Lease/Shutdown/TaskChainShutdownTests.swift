@@ -107,7 +107,7 @@ import ServiceLifecycleTestKit
     /// Leaves a task waiting for a busy lock after the body that started it has ended.
     private func expectOrphanFails(
         _ recipe: HoldingRecipe, endsBeforeShutdown: Bool, on client: ZooKeeperClient,
-        beginShutdown: () async -> Void
+        asCancellation: Bool = false, beginShutdown: () async -> Void
     ) async throws {
         let (isBusy, mayRelease) = (Promise<Void>(), Promise<Void>())
         let busy = Task {
@@ -124,8 +124,12 @@ import ServiceLifecycleTestKit
             return orphan
         }
         if endsBeforeShutdown { await beginShutdown() }
-        let error = await #expect(throws: LockError.self) { try await orphan.value }
-        #expect(error?.session?.code == .closed, "\(error as Any)")
+        if asCancellation {
+            await #expect(throws: CancellationError.self) { try await orphan.value }
+        } else {
+            let error = await #expect(throws: LockError.self) { try await orphan.value }
+            #expect(error?.session?.code == .closed, "\(error as Any)")
+        }
         mayRelease.resolve(())
         try await busy.value
     }
@@ -144,7 +148,9 @@ import ServiceLifecycleTestKit
     func taskOfAServiceStopsWaitingOnceItsBodyHasEnded(_ recipe: HoldingRecipe, endsBeforeShutdown: Bool) async throws {
         try await MemoryEnsemble().with { client in
             try await testGracefulShutdown { trigger in
-                try await expectOrphanFails(recipe, endsBeforeShutdown: endsBeforeShutdown, on: client) {
+                try await expectOrphanFails(
+                    recipe, endsBeforeShutdown: endsBeforeShutdown, on: client, asCancellation: testedBehavior != .v1
+                ) {
                     trigger.triggerGracefulShutdown()
                 }
             }

@@ -17,7 +17,7 @@ import ZooKeeperTestKit
 
     @Test func candidateWhoseWorkReturnsImmediatelyBacksOffAndWarns() async throws {
         let lines = Recorder<String>()
-        let client = try await MemoryEnsemble().connect(MemoryEnsemble.configuration.logging(to: lines))
+        let client = try await MemoryEnsemble().connect(MemoryEnsemble.testConfiguration.logging(to: lines))
         var options = LeaderElection.Options()
         options.waitsForConfirmedLease = false
         let election = try client.election("/leader", options: options)
@@ -34,7 +34,7 @@ import ZooKeeperTestKit
     @Test func gainedResignedAndLostLeadershipAreLogged() async throws {
         let lines = Recorder<String>()
         let ensemble = MemoryEnsemble()
-        try await ensemble.with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             var options = LeaderElection.Options()
             options.waitsForConfirmedLease = false
             let election = try client.election("/leader", options: options)

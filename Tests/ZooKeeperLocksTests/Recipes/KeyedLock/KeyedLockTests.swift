@@ -134,7 +134,7 @@ import ZooKeeperTestKit
 
     @Test func missingDeletePermissionIsLoggedOnce() async throws {
         let lines = Recorder<String>()
-        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             let orders = try client.keyedLock("/orders")
             var acl = ACL.open
             acl.permissions = [.read, .create]

@@ -51,7 +51,9 @@ import ZooKeeperTestKit
                 try await waitUntil { attempts.value > 2 }
                 try await expectChild(of: orders.path(of: "a"), other)
                 call.cancel()
-                await #expect(throws: LockError.self) { try await call.value }
+                let error = await #expect(throws: (any Error).self) { try await call.value }
+                #expect(
+                    testedBehavior == .v1 ? (error as? LockError)?.category == .cancelled : error is CancellationError)
                 try await expectNoChildren(at: orders.path, other, within: .seconds(60))
             }
         }

@@ -40,7 +40,7 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
             for _ in 0..<50 {
-                await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(5)) }
+                await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(10)) }
             }
             let session = try #require(client.keeper.currentSession)
             let subscribers = session.core.withLock { $0.watches.subscribers }
@@ -103,7 +103,7 @@ import ZooKeeperTestKit
         _ = await client.keeper.core.withLock(\.opening)?.value()
         let session = client.keeper.core.withLock { $0.session.take() }
         for _ in 0..<10 {
-            await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(1)) }
+            await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(10)) }
         }
         #expect(client.keeper.core.withLock(\.waiting.count) == 0)
         client.keeper.core.withLock { $0.session = session }
@@ -166,7 +166,7 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock", options: options)
             let lease = try await lock.acquire()
             let start = ContinuousClock.now
-            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(50)) }
+            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: busyTimeout) }
             #expect(ContinuousClock.now - start >= .milliseconds(50))
             if case .timedOut(let path, let ahead, let holder) = error {
                 #expect(path == lock.path)
@@ -280,7 +280,7 @@ import ZooKeeperTestKit
 
     @Test func waiterAcquiresLockWhenDisconnectedHolderExpires() async throws {
         let ensemble = MemoryEnsemble(tickTime: .milliseconds(500))
-        var configuration = MemoryEnsemble.configuration
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.sessionTimeout = .seconds(1)
         let holder = try await ensemble.connect(configuration)
         let waiter = try await ensemble.connect()

@@ -41,7 +41,7 @@ import ZooKeeperTestKit
             let taken = try await other.acquire()
             let error = await #expect(throws: LockError.self) {
                 try await client.multiLock(Self.paths).withLocksIfAvailable { _ in
-                    try await other.withLock(timeout: .milliseconds(20)) { _ in }
+                    try await other.withLock(timeout: busyTimeout) { _ in }
                 }
             }
             if case .timedOut(other.path, _, _) = error {} else { Issue.record("\(error as Any)") }

@@ -51,7 +51,7 @@ import ZooKeeperTestKit
     }
 
     @Test func readersTaskCannotWriteInVersion1() async throws {
-        try await MemoryEnsemble().with { client in
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v1)) { client in
             let lock = try client.readWriteLock("/prices")
             try await lock.readLock.withLock { _ in
                 let refresh = Task { try await lock.writeLock.withLock { _ in } }

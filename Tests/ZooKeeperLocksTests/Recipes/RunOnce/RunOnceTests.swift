@@ -233,13 +233,13 @@ import ZooKeeperTestKit
             }
             await isComputing.value()
             let error = await #expect(throws: LockError.self) {
-                try await once.value(timeout: .milliseconds(20)) { _ in [2] }
+                try await once.value(timeout: busyTimeout) { _ in [2] }
             }
             if case .timedOut = error {} else { Issue.record("\(error as Any)") }
             let waiting = Task { try await once.value { _ in [3] } }
             try await waitForChildren(of: NodePath("/cache/lock"), client, count: 2)
             waiting.cancel()
-            await #expect(throws: LockError.cancelled(once.lock.path)) { try await waiting.value }
+            await expectUntypedCancellation(of: waiting, at: once.lock.path)
             try await waitForChildren(of: NodePath("/cache/lock"), client, count: 1)
             mayFinish.resolve(())
             #expect(try await computing.value == [1])

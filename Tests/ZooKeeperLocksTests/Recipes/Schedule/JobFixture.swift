@@ -45,7 +45,7 @@ struct JobFixture: Sendable {
     ) async throws -> Instance {
         var options = options
         options.clock = clock
-        let client = try await ensemble.connect(MemoryEnsemble.configuration.logging(to: log))
+        let client = try await ensemble.connect(MemoryEnsemble.testConfiguration.logging(to: log))
         let job = try client.schedule(path, on: schedule, options: options)
         let task = Task {
             try await job.run { period, _ in

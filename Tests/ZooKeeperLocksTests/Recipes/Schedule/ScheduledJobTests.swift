@@ -127,7 +127,7 @@ import MetricsTestKit
 
     @Test func crashedAttemptAndPeriodAheadOfTheLocalClockAreLogged() async throws {
         let lines = Recorder<String>()
-        try await ensemble.with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             // This schedule has ended, so `run` returns after one pass.
             let past = JobSchedule.dates { _ in [Date(timeIntervalSince1970: 60)] }
             let job = try client.schedule(path, on: past, options: .init(maximumAttempts: 2))

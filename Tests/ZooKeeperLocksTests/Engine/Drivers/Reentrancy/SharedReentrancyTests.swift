@@ -14,13 +14,17 @@ import ZooKeeperTestKit
     }()
 
     /// Runs `body` with a time limit, because a call that waits for itself would hang the test.
-    private func withClient(_ body: @escaping @Sendable (ZooKeeperClient) async throws -> Void) async throws {
-        try await within(.seconds(20)) { try await MemoryEnsemble().with { try await body($0) } }
+    private func withClient(
+        behavior: ZooKeeperClient.BehaviorVersion = testedBehavior,
+        _ body: @escaping @Sendable (ZooKeeperClient) async throws -> Void
+    ) async throws {
+        let configuration = MemoryEnsemble.testConfiguration.with(behavior: behavior)
+        try await within(.seconds(20)) { try await MemoryEnsemble().with(configuration) { try await body($0) } }
     }
 
     /// After the downgrade, readers in other processes may hold the lock too.
-    @Test func waitingNestedWriterThrowsAfterADowngrade() async throws {
-        try await withClient { client in
+    @Test func waitingNestedWriterThrowsAfterADowngradeInVersion1() async throws {
+        try await withClient(behavior: .v1) { client in
             let table = try client.readWriteLock("/table", options: Self.options)
             let (reads, ends) = (Promise<Void>(), Promise<Void>())
             try await table.writeLock.withLock { lease in

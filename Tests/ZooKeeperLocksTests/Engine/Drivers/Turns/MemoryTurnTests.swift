@@ -167,7 +167,7 @@ import ZooKeeperTestKit
             try await ensemble.with { client in
                 let lock = try client.lock("/lock", options: options(10))
                 #expect(try await lock.tryAcquire() == nil)
-                let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(20)) }
+                let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: busyTimeout) }
                 if case .timedOut(_, let ahead, let holder) = error {
                     #expect(ahead == 1)
                     #expect(holder?.node == lease.node)
@@ -191,7 +191,7 @@ import ZooKeeperTestKit
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(10))
             let lease = try await lock.acquire()
-            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(20)) }
+            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: busyTimeout) }
             if case .timedOut(_, let ahead, let holder) = error {
                 #expect(ahead == 1)
                 #expect(holder?.node == lease.node)
@@ -349,6 +349,9 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock", options: options(.max, linger: .seconds(Int64.max)))
             try await lock.withLock { _ in }
             try await lock.withLock { #expect($0.fencingToken.turn == 2) }
+            guard testedBehavior == .v1 else {
+                return try await lock.withLock(timeout: .seconds(-1)) { #expect($0.fencingToken.turn == 3) }
+            }
             let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: .seconds(-1)) }
             #expect(error?.session?.code == .invalidArgument)
         }
