@@ -104,6 +104,22 @@ struct History {
         }
     }
 
+    /// The largest number of a semaphore's permits that were held at the same time.
+    func peakPermits() throws -> Int {
+        var holding: [(end: Int, permits: Int)] = []
+        var peak = 0
+        for grant in grants {
+            // The name ends with `-permits-<count>-<number>`.
+            guard let permits = grant.node.split(separator: "-").dropLast().last.flatMap({ Int($0) }) else {
+                throw Malformed(line: grant.node)
+            }
+            holding.removeAll { $0.end < grant.begin }
+            holding.append((grant.end, permits))
+            peak = max(peak, holding.map(\.permits).reduce(0, +))
+        }
+        return peak
+    }
+
     /// Readers that saw the counter change.
     var inconsistentReads: Int { grants.count { !$0.isExclusive && $0.from != $0.to } }
 

@@ -12,7 +12,7 @@ struct Worker: Sendable, Equatable {
     enum Recipe: String, Sendable {
         case lock
         case readWrite = "read-write"
-        case read, downgrade, semaphore, election, multi, stripe, claim
+        case read, downgrade, semaphore, weighted, election, multi, stripe, claim
         /// Recipes specific to Curator.
         case selector, latch, revocable, revoke
         /// The lock recipe that ships with ZooKeeper.
@@ -50,6 +50,7 @@ struct Worker: Sendable, Equatable {
     }
     static let downgrading = ours(.downgrade, "DistributedReadWriteLock", .curator, " with `downgrade()`")
     static let semaphore = ours(.semaphore, "DistributedSemaphore", .curator)
+    static let weightedSemaphore = ours(.weighted, "DistributedSemaphore", .curator, " with weights")
     static let election = Worker(
         program: .ours, recipe: .election, naming: "\(ContenderNaming.curator)", title: "`LeaderElection`")
     static let multiLock = ours(.multi, "MultiLock", .curator)

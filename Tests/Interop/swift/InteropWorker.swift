@@ -16,6 +16,8 @@ import ZooKeeperLocks
         /// Each writer downgrades to a read lock before releasing.
         case downgrade
         case semaphore
+        /// Holds one to three of six permits for a random time, up to the hold time.
+        case weighted
         case election
         /// Acquires the lock and a second lock atomically.
         case multi
@@ -28,6 +30,9 @@ import ZooKeeperLocks
     }
 
     struct UsageError: Error {}
+
+    /// The number of permits of the weighted semaphore.
+    static let sharedPermits = 6
 
     let path: NodePath
     let counter: NodePath
@@ -77,6 +82,9 @@ import ZooKeeperLocks
 
     static func configuration(servers: String) -> ZooKeeperClient.Configuration {
         var configuration = ZooKeeperClient.Configuration(servers: servers)
+        #if !RELEASED_LIBRARY
+        configuration.behaviorVersion = .fromEnvironment
+        #endif
         configuration.logger.logLevel = .critical
         configuration.sessionTimeout = .seconds(10)
         return configuration
@@ -88,9 +96,11 @@ import ZooKeeperLocks
 
     /// Prints `state` and waits for a line on standard input, or for the end of input. This blocks the main thread,
     /// which has no other work.
-    @MainActor static func reportAndWait(_ state: String) {
+    ///
+    /// - Returns: `false` at the end of input.
+    @discardableResult @MainActor static func reportAndWait(_ state: String) -> Bool {
         print(state, to: STDOUT_FILENO)
-        _ = readLine()
+        return readLine() != nil
     }
 
     private func contend(_ number: Int, _ client: ZooKeeperClient, cycles: Int) async throws {
@@ -122,6 +132,14 @@ import ZooKeeperLocks
         case .semaphore:
             let semaphore = try DistributedSemaphore(path, permits: 1, client: client)
             try await semaphore.withPermits { lease in try await increment(client, lease) }
+        case .weighted:
+            let semaphore = try DistributedSemaphore(path, permits: Self.sharedPermits, client: client)
+            try await semaphore.withPermits([1, 1, 1, 2, 3].randomElement() ?? 1) { lease in
+                let node = String(lease.node.name)
+                eventLog.begin(.shared, node, lease.fencingToken)
+                try await Task.sleep(for: (hold ?? .zero) * Double.random(in: 0...1))
+                eventLog.end(.shared, node, from: 0, to: 0)
+            }
         case .election:
             var options = LeaderElection.Options()
             // The other libraries do not wait for a confirmed lease either.

@@ -22,6 +22,9 @@ struct OneShotCommand {
         case leader
         /// Acquires one permit. The text is the total number of permits.
         case permits
+        /// Each time it is told to continue, alternately acquires and releases some of six permits. The text is how
+        /// many.
+        case weighted
         /// Acquires one stripe and prints its name. The text is the number of stripes.
         case stripes
         /// Claims an item and releases it as unfinished.
@@ -97,6 +100,11 @@ struct OneShotCommand {
             let semaphore = try client.semaphore(path, permits: Int(text) ?? 0)
             let isFree: Void? = try await semaphore.withPermitsIfAvailable { _ in await report("holds") }
             if isFree == nil { await report("none is free") }
+        case .weighted:
+            let semaphore = try client.semaphore(path, permits: InteropWorker.sharedPermits)
+            repeat {
+                try await semaphore.withPermits(Int(text) ?? 0) { _ in await report("holds") }
+            } while await InteropWorker.reportAndWait("released")
         case .stripes:
             let lock = try client.stripedLock(path, stripes: Int(text) ?? 0)
             let isFree: Void? = try await lock.withLockIfAvailable("row") { lease in
