@@ -57,7 +57,7 @@ extension Profile {
     fileprivate var schedules: Int {
         switch self {
         case .crowd: Budget.isFull ? 1500 : 1
-        case .permits: Budget.isFull ? 500 : 3
+        case .permits, .manyPermits: Budget.isFull ? 500 : 3
         case .failover: Budget.isFull ? 1500 : 40
         default: Budget.isFull ? 1500 : 10
         }

@@ -22,6 +22,9 @@ enum Mutation: String, CaseIterable, Sendable {
     case downgradeInTwoSteps
     case headWatchesOneHolder
     case pokeOmitted
+    case waitersWokenOneByOne
+    case blockedFollowerTouched
+    case anyWriteTakenForTouch
     case vacancyOfAnotherParent
     case vacancyWithGaps
     case vacancyBehindOtherReaders
@@ -54,6 +57,9 @@ enum Mutation: String, CaseIterable, Sendable {
         case .downgradeInTwoSteps: rules.downgradesInTwoSteps = true
         case .headWatchesOneHolder: rules.queue.watchesOnlyLastHolder = true
         case .pokeOmitted: rules.queue.skipsTouch = true
+        case .waitersWokenOneByOne: rules.queue.wakesOneWaiterAtATime = true
+        case .blockedFollowerTouched: rules.queue.touchesBlockedFollower = true
+        case .anyWriteTakenForTouch: rules.queue.takesAnyWriteForTouch = true
         case .vacancyOfAnotherParent: rules.fastPath.trustsRecreatedParent = true
         case .vacancyWithGaps: rules.fastPath.ignoresSequenceGaps = true
         case .vacancyBehindOtherReaders: rules.queue.assumesEveryHolderIsFirst = true
@@ -146,6 +152,15 @@ enum Mutation: String, CaseIterable, Sendable {
             setting.meanHoldTime = 4000
             setting.maxGrantDelay = 2000
             setting.timeoutPercent = 0
+        case .waitersWokenOneByOne:
+            setting.recipe = .semaphore(permits: 14, most: 1)
+            (setting.contenders, setting.clients, setting.timeoutPercent, setting.tryLockPercent) = (30, 30, 0, 0)
+            (setting.clientDelay, setting.memberDelay) = (20...20, 1...1)
+            (setting.meanArrivalTime, setting.meanHoldTime, setting.maxGrantDelay) = (1, 300, 450)
+        case .blockedFollowerTouched, .anyWriteTakenForTouch:
+            setting.recipe = .semaphore(permits: 3, most: 1)
+            (setting.meanHoldTime, setting.maxGrantDelay, setting.timeoutPercent) = (4000, 1000, 0)
+            if self == .anyWriteTakenForTouch { setting.externalWrites = 300 }
         case .vacancyOfAnotherParent:
             // Delay the watch events for the lock path.
             setting = .uncontended(pathRemovals: 5)

@@ -20,6 +20,8 @@ enum Profile: String, CaseIterable, Sendable {
     case readers
     /// A semaphore, with some contenders requesting several permits.
     case permits
+    /// A semaphore whose permits become free faster than one waiter can wake the next.
+    case manyPermits
     /// Clients acquire the lock repeatedly, usually without contention. The lock path is removed and recreated in
     /// between.
     case alone
@@ -87,6 +89,14 @@ enum Profile: String, CaseIterable, Sendable {
             if case .semaphore(let permits, _) = setting.recipe, random.chance(50) {
                 setting.recipe = .semaphore(permits: permits, most: permits)
             }
+            setting.addFaults(&random)
+        case .manyPermits:
+            setting.recipe = .semaphore(permits: 5 + random.below(4), most: 1 + random.below(4))
+            setting.contenders = 14 + random.below(6)
+            setting.clients = setting.contenders
+            (setting.meanArrivalTime, setting.meanHoldTime) = (50, 400)
+            if often { setting.externalWrites = 300 }
+            if random.chance(20) { setting.privateClients = 3 }
             setting.addFaults(&random)
         case .unreadable:
             setting.privateClients = random.chance(50) ? setting.clients : 1 + random.below(setting.clients)

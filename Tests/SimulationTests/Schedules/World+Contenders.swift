@@ -187,6 +187,9 @@ extension World {
                 case .untilNextQuorumWrite: clients[client].timeout / 12
                 }
             eventQueue.add(.paused(contender: number, entry: entry, step: step), at: now + length)
+        case .touchFollowers(let names):
+            for name in PermitTouch.order(of: names, recordSize: 0) { read(name, for: .followerTouch, client) }
+        case .checkTouch(let name): read(name, for: .touchCheck(number, entry: entry), client)
         case .abandonCreate(let prefix): abandonCreate(prefix, number)
         case .discard(let name):
             let discarder = Discarder(contender: number, entry: entry)

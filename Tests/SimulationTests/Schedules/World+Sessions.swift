@@ -26,6 +26,8 @@ struct Client {
         /// The watch on the lock path with the given attempt number. See `UncontendedFastPath`.
         case vacancy(Int)
         case read
+        case followerTouch
+        case touchCheck(Int, entry: Int)
         case leftovers(client: Int, session: Int64, World.Leftovers.Query)
         case proof(of: [String])
 
@@ -250,6 +252,7 @@ extension World {
         }
         if request.request.isWrite, result.code == nil { countCompletedMove(number) }
         completeLeftoversRequest(request, result.mapError { RequestFailure($0.code) })
+        completeTouchRead(request, result.mapError { RequestFailure($0.code) }, number)
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {
             clients[number].watches.add(.contender(contender, entry: entry, operation), for: request.request, result)

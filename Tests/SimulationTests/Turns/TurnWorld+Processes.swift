@@ -96,7 +96,7 @@ extension TurnWorld {
     private mutating func perform(_ number: Int, _ node: Int, _ action: QueueMachine.Action) {
         switch action {
         case .create, .list, .listAndWatch, .watch, .readParent, .delete, .verify, .flush, .readNode, .createParents,
-            .touch,
+            .touch, .touchFollowers, .checkTouch,
             .replace:
             processes[number].requests.append(.action(node: node, action))
         case .notifyPosition(_, let view):

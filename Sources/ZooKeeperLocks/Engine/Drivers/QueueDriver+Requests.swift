@@ -35,7 +35,7 @@ extension QueueDriver {
         }
     }
 
-    private var contents: QueueMachine.NodeContents {
+    var contents: QueueMachine.NodeContents {
         .init(record: withCore(\.driverState.record), parentData: lockQueue.parentData, acl: configuration.acl)
     }
 
@@ -108,25 +108,6 @@ extension QueueDriver {
             entry.services.fastPaths.recordDelete(sequence: last, in: path, of: entry.session, deadline: deadline)
         }
         entry.post(.deleted(name: name, result))
-    }
-
-    /// Writes to the znode without changing its data. If another client has written to it in the meantime, for example
-    /// to request a revocation, that data is preserved.
-    private func touch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
-        let node = path.appending(unchecked: name)
-        entry.session.submit(queueRequest.request(on: path, contents), deadline: deadline) { [self] result in
-            guard case .failure(let failure) = result, failure.code == .badVersion else {
-                return entry.post(queueRequest.event(result.map { _ in .done }))
-            }
-            entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
-                guard case .success(.data(let data, let stat)) = result else {
-                    return entry.post(queueRequest.event(result.flatMap { _ in .failure(.unexpectedReply) }))
-                }
-                entry.session.submit(.set(node, data: data, version: stat.version), deadline: deadline) {
-                    entry.post(queueRequest.event($0.map { _ in .done }))
-                }
-            }
-        }
     }
 
     /// Replaces the writer's znode with a reader's. If the old znode contains a revocation request, posts that request

@@ -82,6 +82,8 @@ final class QueueDriver: MachineDriver {
         case .abandonCreate(let prefix): abandonCreate(prefix, in: paths, entry)
         case .discard(let name): entry?.session.discard(node(name)) { entry?.post(.deleted(name: name, $0)) }
         case .reportOrphan(let name, let failure): entry?.session.reportOrphan(node(name), isNameKnown: false, failure)
+        case .touchFollowers(let names): if let entry { touchFollowers(names, entry) }
+        case .checkTouch(let name): if let entry { checkTouch(of: name, entry) }
         case .reportTouchFailure(let name, let failure):
             client.configuration.logger.report(
                 .error,

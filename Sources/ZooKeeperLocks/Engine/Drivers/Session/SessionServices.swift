@@ -17,6 +17,8 @@ final class SessionServices: Sendable {
     let keys = KeyPaths()
     let deferredWork = DeferredWork()
     let leftovers = LeftoverNodesDriver()
+    /// The path hashes of semaphores whose ACLs have kept this session from touching another client's znode.
+    let deniedTouches = Locked(RecentEvents<Int>())
     /// Each session has its own seed, so that copies of one process image do not produce the same names.
     let uuids = Locked(RandomUUID.Series())
     fileprivate let unfinished = Locked((stoppingHolders: 0, cleanups: 0))

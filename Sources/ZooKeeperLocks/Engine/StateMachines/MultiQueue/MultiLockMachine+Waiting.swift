@@ -73,7 +73,7 @@ extension MultiLockMachine {
             case .create, .createParents, .flush, .abandonCreate, .readNode:
                 if injectedBugs.reentersOnlyOneQueue { actions.append(.inQueue(queue, action)) }
             case .touch, .replace, .notifyDowngrade, .verify, .delete, .discard, .yield, .reportExit, .awaitSession,
-                .reportOrphan, .reportTouchFailure, .end:
+                .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure, .end:
                 // Ignored, because this machine makes these decisions for all queues together.
                 break
             }

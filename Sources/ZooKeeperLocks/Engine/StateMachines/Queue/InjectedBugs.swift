@@ -30,6 +30,12 @@ struct InjectedBugs: Hashable, Sendable {
     /// Bug: does not touch the znode after permits are granted, so the successor believes that this contender is still
     /// waiting.
     var skipsTouch = false
+    /// Bug: leaves each waiter to wake the next one, however many permits are free.
+    var wakesOneWaiterAtATime = false
+    /// Bug: also touches the first follower that must still wait, which then omits the touch that its successor needs.
+    var touchesBlockedFollower = false
+    /// Bug: omits the touch after any write to the znode, although that write may have preceded the grant.
+    var takesAnyWriteForTouch = false
     /// Bug: treats every contender that is granted the lock immediately as the head, although a reader may have other
     /// readers ahead of it.
     var assumesEveryHolderIsFirst = false

@@ -60,6 +60,23 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         return Ahead(contenders: contenders, start: start, count: count)
     }
 
+    /// Returns the waiters directly behind `own` for which enough permits are free, up to a limit.
+    func eligibleFollowers(of own: ContenderName, _ policy: QueuePolicy, _ injectedBugs: InjectedBugs = .none)
+        -> [String]
+    {
+        guard let permits = policy.permits, let ahead = ahead(of: own) else { return [] }
+        let queue = Ahead(contenders: contenders, start: ahead.start, count: contenders.count)
+        var free = queue.prefix(ahead.count + 1).reduce(permits) { $0 - policy.weight($1) }
+        if injectedBugs.touchesBlockedFollower { free += 1 }
+        var followers: [String] = []
+        for follower in queue.dropFirst(ahead.count + 1).prefix(PermitTouch.maximumFollowers) {
+            free -= policy.weight(follower)
+            guard free >= 0 else { break }
+            followers.append(follower.string)
+        }
+        return followers
+    }
+
     private func aheadByText(of own: ContenderName) -> Ahead? {
         guard contenders.contains(own) else { return nil }
         let text = { (contender: ContenderName) in contender.string.suffix(10) }

@@ -181,9 +181,8 @@ extension QueueMachine {
         if isFirst, !policy.isSemaphore { firstNode = ownName }
         actions.append(.notifyPosition(own, view))
         if case .now = view.grantCondition {
-            if policy.isSemaphore, view.hasFollowers, !injectedBugs.skipsTouch { touch = .due }
-            grant(own)
-            return touchIfDue()
+            guard policy.isSemaphore, view.hasFollowers, !isTouched, let ownName else { return grant(own) }
+            return grantAndWakeFollowers(own, ownName, in: queue)
         }
         guard !onlyIfAvailable else {
             exitReason = .unavailable

@@ -36,7 +36,7 @@ extension QueueMachine {
             case .readNode(let name, let step): self = .readNode(name, step: step)
             case .delete(let name, let recording): self = .delete(name, recording: recording)
             case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
-                .awaitSession, .abandonCreate, .discard,
+                .awaitSession, .abandonCreate, .discard, .touchFollowers, .checkTouch,
                 .reportOrphan, .reportTouchFailure, .positionLost, .end:
                 return nil
             }
@@ -82,7 +82,8 @@ extension QueueMachine.Action {
             .readNode, .delete:
             true
         case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
-            .awaitSession, .abandonCreate, .discard, .reportOrphan, .reportTouchFailure, .positionLost, .end:
+            .awaitSession, .abandonCreate, .discard, .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure,
+            .positionLost, .end:
             false
         }
     }

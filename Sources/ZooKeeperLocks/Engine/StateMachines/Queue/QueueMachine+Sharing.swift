@@ -9,6 +9,11 @@ import ZooKeeper
 ///
 /// A waiter sets its watch before it lists the queue. If the listing shows that the predecessor is still waiting, the
 /// touch has not happened yet, and the watch will report it.
+///
+/// That chain alone would allow one grant in two round trips. A waiter that is granted permits therefore also touches the
+/// znodes of the followers for which enough permits are free, which wakes them all together. A follower that finds its
+/// znode touched writes nothing, so each grant still costs one touch and one wake-up. If the touch of a follower fails, the
+/// chain reaches it later. Every grant follows from the contender's own listing, so safety never depends on a touch.
 extension QueueMachine {
     enum TouchState: Hashable, Sendable {
         case due, inFlight
@@ -19,6 +24,21 @@ extension QueueMachine {
         var isInFlight: Bool
         /// Whether a heartbeat found the writer's znode missing, in which case the lease depends on the reader's znode.
         var writerIsMissing = false
+    }
+
+    mutating func grantAndWakeFollowers(_ own: OwnNode, _ name: ContenderName, in queue: QueueListing) {
+        if !injectedBugs.skipsTouch { touch = .due }
+        grant(own)
+        // The followers of a contender that did not wait have only just entered, and are listing the queue anyway.
+        if hasWaited, !injectedBugs.wakesOneWaiterAtATime {
+            let followers = queue.eligibleFollowers(of: name, policy, injectedBugs)
+            if !followers.isEmpty { actions.append(.touchFollowers(followers)) }
+        }
+        touchIfDue()
+    }
+
+    mutating func foundTouched(_ name: String) {
+        if case .listing(let own) = phase, own.name == name { isTouched = true }
     }
 
     mutating func touchIfDue() {

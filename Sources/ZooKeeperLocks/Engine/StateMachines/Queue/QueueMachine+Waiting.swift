@@ -134,6 +134,8 @@ extension QueueMachine {
         if name == Self.allChildren {
             return handleChildrenChanged()
         }
+        // The response precedes that of the listing which follows.
+        if policy.isSemaphore, case .waiting(let wait) = phase { actions.append(.checkTouch(wait.own.name)) }
         switch kind {
         case .deleted: handleDeletion(name)
         case .dataChanged, .created, .childrenChanged, .other:

@@ -115,6 +115,8 @@ struct QueueMachine: Sendable {
 
     /// Set while a write to the contender's znode is due or in flight.
     var touch: TouchState?
+    /// Whether a contender ahead has already touched the znode.
+    var isTouched = false
     /// The reader's znode that replaces the writer's during a downgrade.
     @Boxed var replacement: Replacement? = nil
     /// The most recent revocation request found in the contender's znode.
@@ -169,6 +171,7 @@ struct QueueMachine: Sendable {
             if step == self.step { parentRead(result) } else { recordParentReadFailure(result) }
         case .predecessorYielded(let name): predecessorYielded(name)
         case .touched(let name, let result): touched(name, result)
+        case .foundTouched(let name): foundTouched(name)
         case .downgrade: downgrade()
         case .replaced(let name, let result): replaced(name, result)
         case .verified(step, let result): verified(result)
@@ -206,7 +209,7 @@ struct QueueMachine: Sendable {
             // The parent may have been recreated with different data in the meantime.
             parentIsOurs = nil
             (parentPermits, parentReadFailure) = (nil, nil)
-            touch = nil
+            (touch, isTouched) = (nil, false)
             phase = .entering(created: nil, listed: nil)
             actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             firstNode = nil
@@ -388,6 +391,8 @@ extension QueueMachine {
         case parentRead(step: Int, Result<ParentData, RequestFailure>)
         /// The result of touching the contender's znode.
         case touched(String, Result<Void, RequestFailure>)
+        /// Another contender has touched this znode, which belongs to the contender.
+        case foundTouched(String)
         /// The writer that holds the lock requests a downgrade to a reader.
         case downgrade
         /// The result of replacing the writer's znode with a reader's.
@@ -429,6 +434,10 @@ extension QueueMachine {
         case readParent(step: Int)
         /// Rewrite the contender's znode with the same data, so that its watchers list the queue again.
         case touch(String)
+        /// Touch the znodes of these waiters, without retrying or reporting a result.
+        case touchFollowers([String])
+        /// Read the contender's znode, and send `foundTouched` if it has been touched.
+        case checkTouch(String)
         /// Create a reader's znode and delete the writer's in one transaction.
         case replace(String, with: String)
         /// Report the result of a downgrade.

@@ -72,7 +72,7 @@ import ZooKeeper
         #expect(harness.send(.watched(ahead[2], .success(()))) == [.list(step: 2)])
         harness.list(.success(ahead + [own]))
         // The predecessor touches its znode because it has been granted its permit.
-        #expect(harness.send(.changed(ahead[2], .dataChanged)) == [.list(step: 3)])
+        #expect(harness.send(.changed(ahead[2], .dataChanged)) == [.checkTouch(own), .list(step: 3)])
         let actions = harness.list(.success([ahead[1], ahead[2], own]))
         #expect(actions.last == .listAndWatch(step: 4))
     }
@@ -89,6 +89,22 @@ import ZooKeeper
         harness.send(.suspended)
         #expect(harness.send(.connected) == [.touch(own)])
         #expect(harness.send(.touched(own, .success(()))) == [.watch(own)])
+    }
+
+    @Test(arguments: [false, true]) func grantedWaiterTouchesEligibleFollowersUnlessItWasTouched(wasTouched: Bool) {
+        let (ahead, own) = ([name(1, .permits(6)), name(2, single)], name(5, single, isOwn: true))
+        let followers = [name(6, .permits(2)), name(7, single), name(8, .permits(2)), name(9, single)]
+        var harness = entered(.permits(1, of: 6), behind: ahead)
+        harness.send(.watched(ahead[1], .success(())))
+        harness.list(.success(ahead + [own]))
+        harness.send(.changed(ahead[1], .dataChanged))
+        if wasTouched { harness.send(.foundTouched(own)) }
+        let actions = harness.list(.success([ahead[1], own] + followers))
+        #expect(harness.isGranted)
+        // The last follower would fit, but must not overtake the one before it.
+        #expect(
+            actions.dropFirst(2)
+                == (wasTouched ? [.watch(own)] : [.touchFollowers(Array(followers[..<2])), .touch(own)]))
     }
 
     @Test func unauthorizedTouchIsReported() {

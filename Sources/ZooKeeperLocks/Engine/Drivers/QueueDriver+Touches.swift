@@ -1,0 +1,51 @@
+import Locking
+import ZooKeeper
+
+/// The requests with which a semaphore's contender wakes the waiters behind it.
+extension QueueDriver {
+    /// Writes to the znode without changing its data. If another client has written to it in the meantime, for example
+    /// to request a revocation, that data is preserved.
+    func touch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
+        let node = path.appending(unchecked: name)
+        entry.session.submit(queueRequest.request(on: path, contents), deadline: deadline) { [self] result in
+            guard case .failure(let failure) = result, failure.code == .badVersion else {
+                return entry.post(queueRequest.event(result.map { _ in .done }))
+            }
+            entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
+                if PermitTouch.isTouched(result, record: contents.record) {
+                    return entry.post(queueRequest.event(.success(.done)))
+                }
+                guard case .success(.data(let data, let stat)) = result else {
+                    return entry.post(queueRequest.event(result.flatMap { _ in .failure(.unexpectedReply) }))
+                }
+                entry.session.submit(.set(node, data: data, version: stat.version), deadline: deadline) {
+                    entry.post(queueRequest.event($0.map { _ in .done }))
+                }
+            }
+        }
+    }
+
+    func checkTouch(of name: String, _ entry: Entry) {
+        entry.session.submit(.get(node(name), watch: nil), deadline: deadline) { [self] in
+            if PermitTouch.isTouched($0, record: contents.record) { entry.post(.foundTouched(name)) }
+        }
+    }
+
+    /// Continues even if the contender ends. Each write is separate, because one waiter that has just timed out would
+    /// fail a whole transaction.
+    func touchFollowers(_ names: [String], _ entry: Entry) {
+        guard !entry.services.deniedTouches.withLock({ $0.contains(lockQueue.pathHash, at: .now) }) else { return }
+        let recordDenial: @Sendable (RequestResult) -> Void = { [lockQueue] result in
+            guard case .failure(let failure) = result, failure.code == .notAuthorized else { return }
+            let expiry = Uptime.now + entry.session.timeout
+            entry.services.deniedTouches.withLock { $0.insert(lockQueue.pathHash, until: expiry) }
+        }
+        for name in PermitTouch.order(of: names, recordSize: contents.record.count) {
+            let node = path.appending(unchecked: name)
+            entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
+                guard let request = PermitTouch.request(for: node, after: result) else { return recordDenial(result) }
+                entry.session.submit(request, deadline: deadline, handler: recordDenial)
+            }
+        }
+    }
+}

@@ -1,0 +1,23 @@
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// Models how `QueueDriver` touches the znodes of a semaphore's waiters.
+extension World {
+    mutating func read(_ name: String, for sender: Client.Sender, _ client: Int) {
+        submit(.get(Self.path.appending(unchecked: name), watch: false), for: sender, client)
+    }
+
+    mutating func completeTouchRead(_ request: Client.Request, _ result: RequestResult, _ client: Int) {
+        guard case .get(let node, _) = request.request, !request.isAbandoned else { return }
+        switch request.sender {
+        case .followerTouch:
+            guard let write = PermitTouch.request(for: node, after: result) else { return }
+            submit(ServerRequest(write), for: .followerTouch, client)
+        case .touchCheck(let contender, let entry) where PermitTouch.isTouched(result, record: [], injectedBugs.queue):
+            post(contender, .foundTouched(String(node.name)), of: entry)
+        default: break
+        }
+    }
+}
