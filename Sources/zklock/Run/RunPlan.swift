@@ -95,6 +95,7 @@ struct RunPlan: Sendable {
         options.label = label
         options.acl = acl
         options.naming = naming
+        options.expectsBusyQueue = true
         switch mode {
         case .exclusive where !otherPaths.isEmpty:
             let locks = try MultiLock(paths, client: client, options: options)

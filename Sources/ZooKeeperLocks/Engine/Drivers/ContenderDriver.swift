@@ -10,8 +10,8 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Sets the contender that the driver works for.
     func attach(_ contender: Contender)
 
-    /// Enters the queue in a session that has admitted the contender.
-    func enterQueue(in session: Session)
+    /// Enters the queue in a session that has admitted the contender. A contender that does not wait may exit instead.
+    func enterQueueUnlessBusy(in session: Session)
 
     /// Leaves the queue, unless the lock is held.
     func abandonWait(_ reason: QueueMachine.ExitReason)

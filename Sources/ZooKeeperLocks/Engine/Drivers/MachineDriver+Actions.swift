@@ -6,6 +6,7 @@ import ZooKeeper
 extension MachineDriver {
     /// Reports the outcome of the wait to the contender.
     func finishWait(_ outcome: Contender.Outcome) {
+        if ticket.plan.onlyIfAvailable { recordAvailability(outcome) }
         let hasWaitingTask = withCore(\.contender)?.finishWait(outcome) == true
         let isEnded = withCore { core in
             core.hasFinishedWait = true

@@ -26,6 +26,7 @@ struct QueueConfiguration: Sendable {
     var bodyIsService = false
     /// Whether the parent of the queue's path belongs to the same recipe, and is therefore created with the same ACL.
     var isWithinRecipe = false
+    var expectsBusyQueue = false
     /// The path of the keyed lock that this queue belongs to, if any.
     var keyedParent: NodePath?
     var recipe = RecipeKind.lock

@@ -75,6 +75,9 @@ extension DistributedLock {
         /// The name has at most 64 characters, which are ASCII letters, digits, `_`, `-`, `.` and `/`. Without one, the
         /// lock is reported as `unnamed`. See <doc:Observability>.
         public var metricsName: String?
+        /// Whether even the first call that does not wait reads the queue before it enters. This is for a process that
+        /// makes only one call, and so cannot learn that the lock is being polled.
+        package var expectsBusyQueue = false
 
         /// Creates the default options.
         public init() {}
@@ -173,7 +176,7 @@ extension QueueConfiguration {
         if case .perProcess(let maxConsecutive, let linger) = options.fairness {
             turns = TurnLimits(maxConsecutive: maxConsecutive, linger: linger)
         }
-        (self.recipe, metricsName) = (recipe, options.metricsName)
+        (self.recipe, metricsName, expectsBusyQueue) = (recipe, options.metricsName, options.expectsBusyQueue)
     }
 }
 

@@ -17,6 +17,7 @@ final class SessionServices: Sendable {
     let keys = KeyPaths()
     let deferredWork = DeferredWork()
     let leftovers = LeftoverNodesDriver()
+    let busyQueues = Locked(RecentEvents<BusyQueue>())
     /// The path hashes of semaphores whose ACLs have kept this session from touching another client's znode.
     let deniedTouches = Locked(RecentEvents<Int>())
     /// Each session has its own seed, so that copies of one process image do not produce the same names.

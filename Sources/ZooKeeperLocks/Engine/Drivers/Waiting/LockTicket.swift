@@ -139,7 +139,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
                 state.contender = Contender(self, driver: queues.map { MultiLockDriver(self, $0) } ?? QueueDriver(self))
                 return state.contender
             }
-            contender?.driver.enterQueue(in: session)
+            contender?.driver.enterQueueUnlessBusy(in: session)
         case .rejected(let failure):
             if failure.wasNeverSent || state.withLock({ exchange(&$0.hasAudited, with: true) }) { return fail(failure) }
             // The session may be counting znodes that other clients have deleted.

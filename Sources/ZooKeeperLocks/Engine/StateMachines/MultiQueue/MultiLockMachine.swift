@@ -51,6 +51,7 @@ struct MultiLockMachine: Sendable {
         case suspended
         case sessionEnded(ZooKeeperError.Code)
         case giveUp(QueueMachine.ExitReason)
+        case foundBusy(queue: Int, QueueView.Ahead)
         case cleanupTimedOut
         case release
     }
@@ -218,6 +219,9 @@ struct MultiLockMachine: Sendable {
         case .suspended: suspended()
         case .sessionEnded(let code): sessionEnded(code)
         case .giveUp(let reason): giveUp(reason)
+        case .foundBusy(let queue, let position):
+            lastKnownPosition = (queue, position)
+            giveUp(.unavailable)
         case .cleanupTimedOut: reportExit()
         case .release: release()
         case .listed, .layoutRead, .parentCreated, .czxidRead, .flushed, .verified: break

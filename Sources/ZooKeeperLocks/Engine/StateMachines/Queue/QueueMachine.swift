@@ -185,6 +185,9 @@ struct QueueMachine: Sendable {
         case .suspended: suspended()
         case .sessionEnded(let code): sessionEnded(code)
         case .giveUp(let reason): giveUp(reason)
+        case .foundBusy(_, let position):
+            lastKnownPosition = position
+            giveUp(.unavailable)
         case .cleanupTimedOut: reportExit()
         case .release: release()
         case .parentsCreated, .verified, .flushed, .nodeRead: break
@@ -413,6 +416,8 @@ extension QueueMachine {
         case suspended
         case sessionEnded(ZooKeeperError.Code)
         case giveUp(ExitReason)
+        /// Replaces `enter` if an ``AvailabilityCheck`` has shown that the contender would have to wait.
+        case foundBusy(queue: Int, QueueView.Ahead)
         /// The caller has released the lock or stopped waiting, and its wait for the clean-up has timed out.
         case cleanupTimedOut
         case release
