@@ -163,7 +163,7 @@ struct Work: Service {
     private func burst(_ random: inout SeededGenerator) async throws {
         var keys = Array(Paths.burstKeys(of: assignment.number).shuffled(using: &random).prefix(16))
         // Another worker's key may be in use, which fails the transaction for all of its members. This must be rare,
-        // because a session does not group a contended key again until its next sweep.
+        // because a session does not group a contended key again for up to a session timeout.
         let neighbour = assignment.number == 1 ? 2 : assignment.number - 1
         if random.next() % 4 == 0, let key = Paths.burstKeys(of: neighbour).randomElement(using: &random) {
             keys[keys.count / 2] = key

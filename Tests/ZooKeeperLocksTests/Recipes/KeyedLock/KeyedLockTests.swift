@@ -99,7 +99,7 @@ import ZooKeeperTestKit
         let ensemble = MemoryEnsemble()
         try await ensemble.with { crashed in
             var leases: [Lease] = []
-            for key in 0..<3 * KeyPaths.sweepRoundSize {
+            for key in 0..<3 * KeySweep.roundSize {
                 leases.append(try await crashed.keyedLock("/orders").acquire("\(key)"))
             }
             try await ensemble.expireSession(of: crashed)

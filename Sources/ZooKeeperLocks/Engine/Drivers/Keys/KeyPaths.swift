@@ -10,8 +10,7 @@ final class KeyPaths: Sendable {
     let table = Locked(KeyTable())
     /// These make a shutdown start the next cleanup. A short-lived process would otherwise leave its paths behind.
     private let shutdownObservers = Locked<[Session.ObserverID]>([])
-    /// For each keyed lock, the earliest time of its next sweep.
-    let nextSweeps = Locked(SmallDictionary<NodePath, Uptime>())
+    let sweeps = Locked((schedule: SweepSchedule(), contentionExpiry: Uptime.now))
     private let hasReportedMissingPermission = Locked(false)
 
     /// Records that a contender has left the queue of a key, whose path is deleted soon unless it is used again.
@@ -21,6 +20,18 @@ final class KeyPaths: Sendable {
         case .scheduleCleanup: scheduleCleanup(in: session, of: client)
         case .cleanUp: cleanUp(in: session, of: client)
         }
+    }
+
+    /// Starts a sweep if one is due, and forgets once per session timeout which keys were contended.
+    func sweepIfDue(_ parent: NodePath, in session: Session, requestTimeout: Duration) {
+        let now = Uptime.now
+        let (isDue, isContentionStale) = sweeps.withLock { sweeps in
+            let isStale = sweeps.contentionExpiry <= now
+            if isStale { sweeps.contentionExpiry = now + session.timeout }
+            return (sweeps.schedule.begin(parent, at: now, sessionTimeout: session.timeout), isStale)
+        }
+        if isContentionStale { table.withLock { $0.forgetContention() } }
+        if isDue { KeySweep(of: parent, in: session, requestTimeout: requestTimeout).start() }
     }
 
     private func scheduleCleanup(in session: Session, of client: ZooKeeperClient) {
@@ -105,16 +116,20 @@ final class KeyPaths: Sendable {
 
     /// Deletes a path if it is the empty queue of a lock. If the connection is lost, tries once more on the next one.
     ///
-    /// - Parameter completion: Receives `nil` if the path was deleted, and otherwise the reason why it was not.
+    /// - Parameters:
+    ///   - stat: If set, the path must not have been used since it had this `Stat`.
+    ///   - completion: Receives `nil` if the path was deleted, and otherwise the reason why it was not.
     func deleteIfEmpty(
-        _ path: NodePath, in session: Session, deadline: ContinuousClock.Instant, isRetry: Bool = false,
+        _ path: NodePath, matching stat: Stat? = nil, in session: Session, deadline: ContinuousClock.Instant,
+        isRetry: Bool = false,
         completion: @escaping @Sendable (ZooKeeperError.Code?) -> Void
     ) {
         let finish: @Sendable (RequestResult, ZooKeeperError.Code?) -> Void = { [self] result, code in
             guard result.failureCode == .connectionLost, !isRetry else { return completion(code) }
-            deleteIfEmpty(path, in: session, deadline: deadline, isRetry: true, completion: completion)
+            deleteIfEmpty(path, matching: stat, in: session, deadline: deadline, isRetry: true, completion: completion)
         }
         session.submit(.get(path, watch: nil), deadline: deadline) { result in
+            if let stat, case .success(.data(_, let current)) = result, current != stat { return completion(.notEmpty) }
             guard let deletion = KeyTable.deletion(of: path, after: result) else { return finish(result, .notEmpty) }
             session.submit(deletion, deadline: deadline) { finish($0, $0.failureCode) }
         }

@@ -1,0 +1,141 @@
+import Locking
+import ZooKeeper
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// One search for the empty key paths that other sessions have left behind.
+///
+/// An empty path has usually just been released, and deleting it would make its owner's cleanup fail. The sweep therefore
+/// reads a sample twice, and deletes the paths that stayed empty in between. Only if there are any does it continue with
+/// the other keys, until a round deletes nothing.
+final class KeySweep: Sendable {
+    /// The smallest number of paths in a round.
+    static let roundSize = 64
+    /// Far longer than a working client needs to delete an unused path.
+    private static let minimumAge = Duration.seconds(1)
+
+    private typealias Candidate = (path: NodePath, stat: Stat)
+
+    private struct State {
+        var remaining: [String] = []
+        var keyCount = 0
+        var hasDeleted = false
+        /// The empty paths of the sample, until they are read again.
+        var candidates: [Candidate]?
+        var isShuttingDown = false
+        var observer: Session.ObserverID?
+    }
+
+    private let parent: NodePath
+    private let session: Session
+    private let requestTimeout: Duration
+    private let state = Locked(State())
+
+    init(of parent: NodePath, in session: Session, requestTimeout: Duration) {
+        (self.parent, self.session, self.requestTimeout) = (parent, session, requestTimeout)
+    }
+
+    private var keys: KeyPaths { session.services.keys }
+    private var deadline: ContinuousClock.Instant { .now + requestTimeout }
+
+    func start() {
+        // A process that takes one lock and exits should sweep too. A shutdown limits how long it waits for this.
+        let (observer, _) = session.observe(delaysShutdown: true) { [self] event in
+            guard case .shuttingDown = event else { return }
+            state.withLock { $0.isShuttingDown = true }
+            deleteCandidates()
+        }
+        state.withLock { $0.observer = observer }
+        session.submit(.children(parent, watch: nil), deadline: deadline) { [self] result in
+            guard case .success(.children(let names, _)) = result else { return session.removeObserver(observer) }
+            // A random order keeps long-held keys from hiding the abandoned ones in every sweep.
+            state.withLock { ($0.remaining, $0.keyCount) = (names.shuffled(), names.count) }
+            readSample()
+        }
+    }
+
+    private func readSample() {
+        gather(nextRound()) { (path, report: @escaping @Sendable (Candidate?) -> Void) in
+            session.submit(.get(path, watch: nil), deadline: deadline) {
+                guard case .success(.data(_, let stat)) = $0, KeyTable.deletion(of: path, after: $0) != nil else {
+                    return report(nil)
+                }
+                report((path, stat))
+            }
+        } completion: { [self] candidates in
+            let isShuttingDown = state.withLock { state in
+                state.candidates = candidates
+                return state.isShuttingDown
+            }
+            guard !isShuttingDown, !candidates.isEmpty else { return deleteCandidates() }
+            // The observer retains the sweep for as long as its session lasts.
+            TimerThread.shared.schedule(at: .now + Self.minimumAge) { [weak self] in self?.deleteCandidates() }
+        }
+    }
+
+    private func deleteCandidates() {
+        let (candidates, isShuttingDown) = state.withLock { ($0.candidates.take(), $0.isShuttingDown) }
+        guard let candidates else { return }
+        // A shutdown should not wait, so it relies on the servers' clock instead.
+        let latest =
+            isShuttingDown ? Int64((Date().timeIntervalSince1970 - Self.minimumAge / .seconds(1)) * 1000) : .max
+        delete(candidates.filter { $0.stat.mtime <= latest }.map { ($0.path, $0.stat) })
+    }
+
+    private func delete(_ paths: [(path: NodePath, stat: Stat?)]) {
+        gather(paths) { (item, report: @escaping @Sendable (NodePath?) -> Void) in
+            keys.deleteIfEmpty(item.path, matching: item.stat, in: session, deadline: deadline) {
+                report($0 == nil ? item.path : nil)
+            }
+        } completion: { [self] deleted in
+            guard !deleted.isEmpty else { return end() }
+            state.withLock { $0.hasDeleted = true }
+            delete(nextRound().map { ($0, nil) })
+        }
+    }
+
+    private func end() {
+        let (keyCount, hasDeleted, observer) = state.withLock { ($0.keyCount, $0.hasDeleted, $0.observer) }
+        let timeout = session.timeout
+        keys.sweeps.withLock {
+            $0.schedule.end(
+                parent, keyCount: keyCount, hasDeleted: hasDeleted, at: .now, sessionTimeout: timeout,
+                jitter: .random(in: 0...1))
+        }
+        if let observer { session.removeObserver(observer) }
+    }
+
+    /// Returns further paths that the session is not using. Many keys are swept rarely, so their rounds are larger.
+    private func nextRound() -> [NodePath] {
+        let size = min(max(Self.roundSize, state.withLock(\.keyCount) / 32), 4 * Self.roundSize)
+        var round: [NodePath] = []
+        while round.count < size, let name = state.withLock({ $0.remaining.popLast() }) {
+            guard let path = try? parent.appending(name), !keys.table.withLock({ $0.isInUse(path) }) else { continue }
+            round.append(path)
+        }
+        return round
+    }
+
+    /// Starts `request` for all items, and passes the values that they report to `completion`.
+    private func gather<Item, Value: Sendable>(
+        _ items: [Item], request: (Item, @escaping @Sendable (Value?) -> Void) -> Void,
+        completion: @escaping @Sendable ([Value]) -> Void
+    ) {
+        guard !items.isEmpty else { return completion([]) }
+        let progress = Locked((pendingCount: items.count, values: [Value]()))
+        for item in items {
+            request(item) { value in
+                let values = progress.withLock { progress in
+                    progress.pendingCount -= 1
+                    if let value { progress.values.append(value) }
+                    return progress.pendingCount == 0 ? progress.values : nil
+                }
+                if let values { completion(values) }
+            }
+        }
+    }
+}
