@@ -80,7 +80,7 @@ enum MultiOperation: Hashable, Sendable {
 
 /// The requests that `MultiLockDriver` sends for its machine's actions.
 enum GroupRequest: Hashable, Sendable {
-    case create(prefix: String)
+    case create(prefix: String, createsPaths: Bool)
     case list(step: Int, queue: Int)
     case createParent(step: Int, queue: Int)
     case readCzxid(MultiLockMachine.Node, step: Int)
@@ -93,7 +93,8 @@ enum GroupRequest: Hashable, Sendable {
             request.request(on: paths[queue], .init(parentData: ParentData.empty, acl: acl))
         }
         return switch self {
-        case .create(let prefix): JointEntry(into: paths, prefix: prefix, record: [], acl: acl).request
+        case .create(let prefix, let createsPaths):
+            JointEntry(into: paths, prefix: prefix, record: [], acl: acl, createsPaths: createsPaths).request
         case .list(let step, let queue): single(.list(step: step), queue)
         case .createParent(let step, let queue): single(.createParents(step: step), queue)
         case .readCzxid(let node, let step): single(.readNode(node.name, step: step), node.queue)
@@ -104,16 +105,19 @@ enum GroupRequest: Hashable, Sendable {
         }
     }
 
-    static func entered(_ result: RequestResult, _ paths: [NodePath]) -> Result<
+    static func entered(_ result: RequestResult, _ paths: [NodePath], createsPaths: Bool = false) -> Result<
         MultiLockMachine.Entered, RequestFailure
     > {
-        JointEntry(into: paths, prefix: "", record: [], acl: []).outcomes(of: result).map { .init($0) }
+        JointEntry(into: paths, prefix: "", record: [], acl: [], createsPaths: createsPaths).outcomes(of: result).map {
+            .init($0)
+        }
     }
 
     func event(_ result: RequestResult, in session: Int64, paths: [NodePath], isFirst: Bool) -> MultiLockMachine.Event {
         let (done, response) = (result.map { _ in }, result.map { QueueResponse($0, in: session) })
         return switch self {
-        case .create: .created(Self.entered(result, paths), isFirst: isFirst)
+        case .create(_, let createsPaths):
+            .created(Self.entered(result, paths, createsPaths: createsPaths), isFirst: isFirst || createsPaths)
         case .list(let step, let queue): .listed(step: step, queue: queue, response.flatMap(\.listing))
         case .createParent(let step, let queue): .parentCreated(step: step, queue: queue, done)
         case .readCzxid(_, let step): .czxidRead(step: step, response.flatMap(\.node))

@@ -231,8 +231,11 @@ extension MultiWorld {
         let paths = actors[actor].paths
         switch action {
         case .create(let prefix):
-            createPaths(ifAhead: QueueAccess.entry(ofSeveralQueuesWith: policy, arePathsPinned: false), actor)
-            send(actor, .ofGroup(.create(prefix: prefix)))
+            guard case .multi(let machine) = actors[actor].machine else { return }
+            let access = QueueAccess.entry(
+                ofSeveralQueuesWith: policy, arePathsPinned: false, expectsEmptyQueues: machine.expectsEmptyQueue)
+            createPaths(ifAhead: access, actor)
+            send(actor, .ofGroup(.create(prefix: prefix, createsPaths: access.createsPath)))
         case .list(let step): for queue in paths.indices { send(actor, .ofGroup(.list(step: step, queue: queue))) }
         case .readLayout: break
         case .createParents(let step):

@@ -14,6 +14,8 @@ extension MultiWorld {
 
     /// Returns whether the attempt takes the fast path and skips listing its queues.
     mutating func takesFastPath(_ actor: Int) -> Bool {
+        // Any prediction of `KeyTable` must be safe, so half of the attempts expect their keys to be unused.
+        if setting.hasKeys, case .multi = actors[actor].machine { return actor % 2 == 0 }
         guard setting.fastPath != nil else { return false }
         let (client, paths) = (actors[actor].client, actors[actor].paths)
         guard paths.allSatisfy({ clients[client].fastPaths[$0]?.isLikelyEmpty ?? false }) else { return false }

@@ -27,7 +27,7 @@ extension MachineDriver {
     func record(_ finding: QueueAccess.Finding, in queue: Int, _ entry: Entry) -> Bool {
         switch finding {
         case .createdPath:
-            recordKeyPathCreated(entry)
+            if queue == 0 { recordKeyPathsCreated(entry) }
             return true
         case .contendedKey: entry.services.keys.table.withLock { $0.recordContention(path(ofQueue: queue)) }
         case .sequenceNumbers(let numbers):

@@ -53,21 +53,26 @@ extension MultiLockDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
+        let (isPinned, expectsEmptyQueues) = withCore { core in
+            core.usedExtraSequenceNumber = false
+            return (core.driverState.pins != nil, core.machine.expectsEmptyQueue)
+        }
+        var access = QueueAccess.entry(
+            ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: isPinned, expectsEmptyQueues: expectsEmptyQueues)
         func writes(holding: [NodePath]?) -> JointEntry {
             JointEntry(
                 into: paths, prefix: prefix, record: Owner.record(configuration, holding: holding),
-                acl: configuration.acl)
+                acl: configuration.acl, createsPaths: access.createsPath)
         }
         var joint = writes(holding: ticket.plan.nested?.holding)
-        // Every znode gets a copy of the record. Omit the list of held locks if it makes the transaction too large.
-        if ticket.plan.nested != nil, !entry.session.accepts(joint.request) { joint = writes(holding: nil) }
-        joinKeys(entry)
-        let isPinned = withCore { core in
-            core.usedExtraSequenceNumber = false
-            return core.driverState.pins != nil
+        // Omit what is optional if the transaction is too large: the paths, and the list of held locks in each record.
+        if ticket.plan.nested != nil || access.createsPath, !entry.session.accepts(joint.request) {
+            access = QueueAccess.entry(ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: isPinned)
+            joint = writes(holding: nil)
         }
-        let access = QueueAccess.entry(ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: isPinned)
-        enterDirectly(joint.request, access, entry) { [self, joint] result in
+        joinKeys(entry)
+        enterDirectly(joint.request, access, entry) { [self, joint, access] result in
+            if let queue = joint.contendedQueue(in: result) { _ = record(.contendedKey, in: queue, entry) }
             if isPinned, !result.wasRejectedTemporarily { unpinPaths() }
             let outcomes = joint.outcomes(of: result)
             let firsts = (try? outcomes.get())?.enumerated().map { queue, outcome in

@@ -42,8 +42,12 @@ final class MultiLockDriver: MachineDriver {
     func owns(_ name: String) -> Bool { withCore { ContenderName.isName(name, of: $0.machine.uuid) } }
     func defersWatch(on name: String) -> Bool { withCore { $0.machine.isHeld } }
 
-    /// The entry transaction never creates a path, so only the fast path can save the listings.
-    func expectsEmptyQueue(in services: SessionServices) -> Bool { services.fastPaths.expectsEmptyQueue(atAll: paths) }
+    func expectsEmptyQueue(in services: SessionServices) -> Bool {
+        switch QueueAccess.Predictor(lockQueue.policy) {
+        case .fastPath: services.fastPaths.expectsEmptyQueue(atAll: paths)
+        case .keyTable: services.keys.table.withLock { $0.expectsMissingPaths(paths) }
+        }
+    }
 
     func perform(_ action: MultiLockMachine.Action, of entry: Entry?) {
         switch action {

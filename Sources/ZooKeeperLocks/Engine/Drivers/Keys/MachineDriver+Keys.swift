@@ -25,8 +25,8 @@ extension MachineDriver {
         return expectsPaths
     }
 
-    /// Records that the contender's entry has created the path of its only key.
-    func recordKeyPathCreated(_ entry: Entry) {
+    /// Records that the contender's entry has created the paths of all its keys.
+    func recordKeyPathsCreated(_ entry: Entry) {
         // Hold the driver's lock, so that the contender cannot end and invalidate the ID in the meantime.
         withCore { core in
             guard let keys = core.keys, keys.entry.session === entry.session else { return }

@@ -144,11 +144,13 @@ struct JointEntry: Sendable {
     private let writes: [QueueWrite]
     /// It is unique, because a failed entry is not repeated in another way, as that of a group is.
     private let temporaryName: String
+    private let createsPaths: Bool
 
-    init(into paths: [NodePath], prefix: String, record: [UInt8], acl: [ACL]) {
+    init(into paths: [NodePath], prefix: String, record: [UInt8], acl: [ACL], createsPaths: Bool = false) {
+        self.createsPaths = createsPaths
         temporaryName = "_t_" + prefix.prefix(36)
         writes = paths.map {
-            .init(path: $0, kind: .enter(prefix: prefix, record: record, acl: acl, createsPath: false))
+            .init(path: $0, kind: .enter(prefix: prefix, record: record, acl: acl, createsPath: createsPaths))
         }
     }
 
@@ -156,12 +158,22 @@ struct JointEntry: Sendable {
         writes.count == 1 ? writes[0].request : QueueWrite.transaction(writes, temporaryName: temporaryName)
     }
 
+    /// Returns the queue whose path the entry could not create because it already exists, if any.
+    func contendedQueue(in result: RequestResult) -> Int? {
+        guard createsPaths, case .failure(let failure) = result, failure.code == .nodeExists else { return nil }
+        return writes.indices.first { 2 * $0 == failure.failedOperation }
+    }
+
     /// Interprets the response to ``request``. The `failedOperation` of a failure is the index of a queue.
     func outcomes(of result: RequestResult) -> Result<[QueueWrite.Outcome], RequestFailure> {
+        // The next attempt also works if the client may use the paths, but not create them.
+        if createsPaths, case .failure(let failure) = result, [.nodeExists, .notAuthorized].contains(failure.code) {
+            return .failure(.wrongPrediction)
+        }
         guard writes.count > 1 else { return writes[0].outcome(of: result).map { [$0] } }
         return result.mapError { failure in
             // The temporary znode belongs to the first queue, whose ACL may not allow deletes.
-            let index = failure.failedOperation ?? 0
+            let index = (failure.failedOperation ?? 0) / (createsPaths ? 2 : 1)
             let queue = index < writes.count ? index : 0
             var failure = failure.requiringPermission(
                 index > writes.count ? "delete" : "create", on: writes[queue].path)

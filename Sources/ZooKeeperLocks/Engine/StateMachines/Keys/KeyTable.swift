@@ -76,6 +76,11 @@ struct KeyTable: Sendable {
         ids[hash ?? path.hashValue] == nil && (contended.isEmpty || !contended.contains(path))
     }
 
+    /// The same for a contender with several keys. Among many keys, some other session is likely to use one.
+    func expectsMissingPaths(_ paths: [NodePath]) -> Bool {
+        paths.count <= Self.maximumUnusedPaths && paths.allSatisfy { expectsMissingPath($0) }
+    }
+
     /// Records a new contender.
     ///
     /// - Parameter hash: The hash value of `path`, if the caller already has it.

@@ -67,6 +67,8 @@ extension MultiLockMachine {
         case .failure(let failure) where failure.code == .noNode:
             // The transaction reports only the first missing parent, so create all of them.
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
+        case .failure(.wrongPrediction):
+            begin(.enter)
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
         case .failure(let failure):

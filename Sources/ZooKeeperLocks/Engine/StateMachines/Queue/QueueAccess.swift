@@ -18,7 +18,7 @@ enum QueueAccess {
     // MARK: Entering
 
     enum Entry: Hashable, Sendable {
-        /// No listing follows, so the write can wait for a group.
+        /// No listing follows, so a write to a single queue can wait for a group.
         ///
         /// With `createsPath`, its transaction also creates the queue's path, so success shows that it is first.
         case grouped(createsPath: Bool)
@@ -43,9 +43,14 @@ enum QueueAccess {
 
     /// Returns how to enter several queues in one transaction, which never joins a group.
     ///
-    /// - Parameter arePathsPinned: Whether ``PathPins`` already keep the paths from being deleted.
-    static func entry(ofSeveralQueuesWith policy: QueuePolicy, arePathsPinned: Bool) -> Entry {
-        .direct(createsPathAhead: policy.pathIsTemporary && !arePathsPinned)
+    /// - Parameters:
+    ///   - arePathsPinned: Whether ``PathPins`` already keep the paths from being deleted.
+    ///   - expectsEmptyQueues: Whether no listings follow the entry.
+    static func entry(ofSeveralQueuesWith policy: QueuePolicy, arePathsPinned: Bool, expectsEmptyQueues: Bool = false)
+        -> Entry
+    {
+        if policy.pathIsTemporary, expectsEmptyQueues { return .grouped(createsPath: true) }
+        return .direct(createsPathAhead: policy.pathIsTemporary && !arePathsPinned)
     }
 
     /// Returns whether the contender may write its record again. Thousands of others may be waiting, and discard it.
