@@ -98,7 +98,7 @@ final class Contender: Sendable {
     func abandonWait(_ reason: QueueMachine.ExitReason) {
         driver.abandonWait(reason)
         guard !driver.isEnded else { return }
-        TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in self?.driver.cleanupTimedOut() }
+        TimerThread.shared.schedule(at: .now + ticket.cleanupTimeout) { [weak self] in self?.driver.cleanupTimedOut() }
     }
 
     /// Ends the wait or the lease, depending on the stage of the client's shutdown.

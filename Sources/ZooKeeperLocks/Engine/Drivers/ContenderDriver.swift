@@ -41,6 +41,9 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// The number of contenders ahead and the head of the queue, as of the latest listing; `nil` before the first one.
     var lastKnownPosition: QueueView.Ahead? { get }
 
+    /// The largest number of contenders ahead in the latest listing of any of the queues.
+    var mostContendersAhead: Int { get }
+
     /// Whether the contender had to wait for other contenders.
     var hasWaited: Bool { get }
 }

@@ -42,6 +42,7 @@ final class QueueDriver: MachineDriver {
 
     func downgrade() { post(.downgrade) }
     var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition } }
+    var mostContendersAhead: Int { lastKnownPosition?.count ?? 0 }
 
     // MARK: MachineDriver
 

@@ -24,6 +24,13 @@ struct Reservation: Sendable {
         return delay
     }
 
+    /// How long the session's most recent write took.
+    var writeLatency: Duration? {
+        var latency: Duration?
+        admission.withState(in: session) { latency = $1.writeLatency }
+        return latency
+    }
+
     var delay: AdmissionDelay? {
         var delay: AdmissionDelay?
         admission.withState(in: session) { delay = $0.queue.delay(of: ticket, $1) }

@@ -13,6 +13,9 @@ protocol CallWait: AnyObject, Sendable {
     associatedtype Outcome: Sendable
 
     func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R
+
+    /// Returns how much longer to wait now that the deadline has passed, or `nil` to time out.
+    func takeOvertime() -> Duration?
 }
 
 struct WaitState<Outcome: Sendable>: Sendable {
@@ -47,11 +50,21 @@ extension CallWait {
             guard !state.isFinished else { return nil }
             state.handler = Handler(run: handler)
             if let deadline {
-                state.timer = TimerThread.shared.schedule(atUptime: deadline) { self.interrupt(.timedOut) }
+                state.timer = TimerThread.shared.schedule(atUptime: deadline) { self.deadlinePassed() }
             }
             return state.interruption
         }
         if let interruption { handler(interruption) }
+    }
+
+    func takeOvertime() -> Duration? { nil }
+
+    private func deadlinePassed() {
+        guard let overtime = takeOvertime() else { return interrupt(.timedOut) }
+        withWaitState { state in
+            guard !state.isFinished else { return }
+            state.timer = TimerThread.shared.schedule(atUptime: .now + overtime) { self.interrupt(.timedOut) }
+        }
     }
 
     @inline(never) func interrupt(_ reason: QueueMachine.ExitReason) {

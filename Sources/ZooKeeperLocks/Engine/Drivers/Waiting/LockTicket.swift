@@ -30,6 +30,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         var sessionWait: ZooKeeperClient.SessionWait?
         /// Whether a call that found no room has made its session check the count.
         var hasAudited = false
+        var hasOvertime = false
         var isEnded = false
     }
 
@@ -163,6 +164,21 @@ final class LockTicket: CallWait, AdmissionWaiter {
     // MARK: Ending
 
     func fail(_ failure: RequestFailure) { abandon(.failed(failure, operation: "acquire")) }
+
+    func takeOvertime() -> Duration? {
+        guard let driver = state.withLock({ $0.contender })?.driver, let timeout = plan.timeout, driver.hasWaited,
+            client.isServerResponding, let roundTrip = reservation?.writeLatency
+        else { return nil }
+        let overtime = Overtime.length(
+            timeout: timeout, ahead: driver.mostContendersAhead, roundTrip: roundTrip, random: .random(in: 0 ... .max))
+        state.withLock { $0.hasOvertime = overtime != nil }
+        return overtime
+    }
+
+    /// How long the call waits for its znodes to be deleted after it has stopped waiting for the lock.
+    var cleanupTimeout: Duration {
+        Contender.cleanupTimeout - (state.withLock { $0.hasOvertime } ? Overtime.maximum : .zero)
+    }
 
     private func abandon(_ reason: QueueMachine.ExitReason) {
         let (contender, wasEnded) = state.withLock { ($0.contender, exchange(&$0.isEnded, with: $0.contender == nil)) }
