@@ -33,6 +33,15 @@ import ZooKeeperLocks
         }
     }
 
+    @Test func tryDoesNotEnterABusyQueue() async throws {
+        try await withHeldKey { zklock, orders, lease in
+            let before = try await orders.client.exists(lease.path)?.cversion
+            #expect(
+                try await zklock.runRetryingConnection(["run", "--try", "\(lease.path)", "--", "true"]).status == 124)
+            #expect(try await orders.client.exists(lease.path)?.cversion == before)
+        }
+    }
+
     @Test func parentListsOnlyHeldKeysAndKeepsItsExitStatus() async throws {
         try await withHeldKey { zklock, orders, lease in
             _ = try await orders.client.create("/orders/idle")

@@ -1,0 +1,80 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+/// Repeated calls that do not wait.
+@Suite(.lightweight) struct PollingTests {
+    enum Recipe: CaseIterable {
+        case lock, turns, key, keys, multiLock, stripe, reader, writer, permits
+
+        /// - Parameter isHolder: Whether to acquire the lease that blocks the other calls.
+        func acquire(_ client: ZooKeeperClient, isHolder: Bool = false) async throws -> Lease {
+            switch self {
+            case .lock: try await client.lock("/p/b").acquire(timeout: .zero)
+            case .turns:
+                try await client.lock(
+                    "/p/b", options: .init(fairness: isHolder ? .strict : .perProcess(maxConsecutive: 2))
+                ).acquire(timeout: .zero)
+            case .key: try await client.keyedLock("/p").acquire("b", timeout: .zero)
+            case .keys: try await client.keyedLock("/p").acquire(isHolder ? ["b"] : ["a", "b"], timeout: .zero)
+            case .multiLock: try await client.multiLock(isHolder ? ["/p/b"] : ["/p/a", "/p/b"]).acquire(timeout: .zero)
+            case .stripe: try await client.stripedLock("/p", stripes: 4).acquire(["b"], timeout: .zero)
+            case .reader where isHolder, .writer where !isHolder:
+                try await client.readWriteLock("/p").writeLock.acquire(timeout: .zero)
+            case .reader, .writer: try await client.readWriteLock("/p").readLock.acquire(timeout: .zero)
+            case .permits: try await client.semaphore("/p", permits: 3).acquire(permits: 2, timeout: .zero)
+            }
+        }
+    }
+
+    /// A long session timeout keeps the client's memory of a busy queue from expiring on a slow machine.
+    private func withClient(_ body: (ZooKeeperClient) async throws -> Void) async throws {
+        try await MemoryEnsemble(tickTime: .seconds(30)).with(.quiet("memory:2181", sessionTimeout: .seconds(600))) {
+            try await body($0)
+        }
+    }
+
+    @Test(arguments: Recipe.allCases) func onlyTheFirstCallEntersABusyQueue(recipe: Recipe) async throws {
+        try await withClient { client in
+            let held = try await recipe.acquire(client, isHolder: true)
+            let path = try #require(held.node.parent)
+            let busy = LockError.timedOut(path, ahead: 1, holder: nil)
+            await #expect(throws: busy) { try await recipe.acquire(client) }
+            let before = try await client.exists(path)?.cversion
+            for _ in 0..<3 { await #expect(throws: busy) { try await recipe.acquire(client) } }
+            #expect(try await client.exists(path)?.cversion == before)
+            await held.release()
+            try await recipe.acquire(client).release()
+        }
+    }
+
+    @Test func grantMakesTheNextCallEnterWithoutReading() async throws {
+        try await withClient { client in
+            let lock = try client.lock("/p")
+            for _ in 0..<2 {
+                let held = try #require(try await lock.tryAcquire())
+                let before = try await client.exists(lock.path)?.cversion
+                #expect(try await lock.tryAcquire() == nil)
+                #expect(try await client.exists(lock.path)?.cversion != before)
+                await held.release()
+            }
+        }
+    }
+
+    @Test func busyQueueHidesNeitherAMismatchNorAPosition() async throws {
+        try await withClient { client in
+            let semaphore = try client.semaphore("/p", permits: 3)
+            let held = try await semaphore.acquire(permits: 3)
+            #expect(try await semaphore.tryAcquire() == nil)
+            await #expect(throws: LockError.permitsDisagree(semaphore.path, expected: 2, found: 3)) {
+                try await client.semaphore("/p", permits: 2).tryAcquire()
+            }
+            let positions = Recorder<Int>()
+            _ = try? await semaphore.acquire(timeout: .zero, onPosition: { _ = positions.append($0.ahead) })
+            #expect(positions.all == [1])
+            await held.release()
+        }
+    }
+}
