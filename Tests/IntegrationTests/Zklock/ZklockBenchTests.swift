@@ -12,6 +12,8 @@ import ZooKeeperTestKit
         var sessionTimeoutMs: Double?
         var clients: Int?
         var grantsPerSecond: Int?
+        var newKeysPerSecond: Int?
+        var contendedKeysPerSecond: Int?
     }
 
     @Test func benchReportsLatenciesAndDeletesItsZnodes() async throws {
@@ -43,6 +45,8 @@ import ZooKeeperTestKit
                 #expect(line.sessionTimeoutMs == 7700 && line.perSecond > 0 && line.clients == line.perSecond)
             }
             #expect(lines[4].grantsPerSecond == lines[4].perSecond / 2)
+            #expect(lines[4].newKeysPerSecond == lines[4].perSecond / 3)
+            #expect(lines[4].contendedKeysPerSecond == lines[4].perSecond / 4)
             let left = try await ZooKeeperClient.with(configuration) { try await $0.children(.root) }
             #expect(left == [])
         }

@@ -25,6 +25,22 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func ordersAreSpreadOverEnsemblesAndStayExclusiveUnlessRemapped() async throws {
+        let other = MemoryEnsemble()
+        let first = [try await ensemble.connect(), try await other.connect()]
+        let second = [try await ensemble.connect(), try await other.connect()]
+        var countInFirstEnsemble = 0
+        for order in (0..<10).map({ "order-\($0)" }) {
+            let lease = try await lock(forOrder: order, among: first).acquire()
+            if try await first[0].exists(lease.node) != nil { countInFirstEnsemble += 1 }
+            #expect(try await lock(forOrder: order, among: second).tryAcquire() == nil)
+            #expect(try await lock(forOrder: order, among: second.reversed()).withLockIfAvailable { _ in true } == true)
+            await lease.release()
+        }
+        #expect(countInFirstEnsemble == 5)
+        for client in first + second { await client.close() }
+    }
+
     @Test func visitorCounterLosesNoConcurrentIncrements() async throws {
         try await ensemble.with { client in
             let counts = try await withThrowingTaskGroup { group in
