@@ -19,8 +19,8 @@ public import ZooKeeper
 ///
 /// Each contender's znode is named `_c_<uuid>-permits-<count>-<number>`, so a listing is enough to identify the
 /// holders. A contender holds its permits if its count plus the counts of all contenders ahead of it does not exceed
-/// the total. The first waiter watches the whole queue. Every later waiter watches only its predecessor, which notifies
-/// the waiter once its own permits have been granted. A release therefore wakes only the contenders that it admits,
+/// the total. The first waiter watches the whole queue. Every later waiter watches only its predecessor, whose znode
+/// is rewritten once enough permits are free for it. A release therefore wakes only the contenders that it admits,
 /// plus one more.
 ///
 /// A nested `withPermits` call waits for additional permits. With ``DistributedLock/Options/isReentrant``, it shares
