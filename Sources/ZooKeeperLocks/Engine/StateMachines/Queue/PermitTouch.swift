@@ -19,7 +19,8 @@ enum PermitTouch {
     }
 
     /// Returns whether a contender's own znode has been touched. A write that changed the record, such as a revocation
-    /// request, does not count, because it may have happened while the contender still had to wait.
+    /// request, does not count, because it may have happened while the contender still had to wait. Only
+    /// contenders rewrite a znode unchanged. If another tool did, the successor could miss free permits until a release.
     static func isTouched(_ read: RequestResult, record: [UInt8], _ injectedBugs: InjectedBugs = .none) -> Bool {
         guard case .success(.data(let data, let stat)) = read, stat.version > 0 else { return false }
         return data == record || injectedBugs.takesAnyWriteForTouch

@@ -181,7 +181,7 @@ extension QueueMachine {
         if isFirst, !policy.isSemaphore { firstNode = ownName }
         actions.append(.notifyPosition(own, view))
         if case .now = view.grantCondition {
-            guard policy.isSemaphore, view.hasFollowers, !isTouched, let ownName else { return grant(own) }
+            guard policy.isSemaphore, view.hasFollowers, touchScope != .nothing, let ownName else { return grant(own) }
             return grantAndWakeFollowers(own, ownName, in: queue)
         }
         guard !onlyIfAvailable else {

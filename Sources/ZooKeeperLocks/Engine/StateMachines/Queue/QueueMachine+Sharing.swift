@@ -12,11 +12,21 @@ import ZooKeeper
 ///
 /// That chain alone would allow one grant in two round trips. A waiter that is granted permits therefore also touches the
 /// znodes of the followers for which enough permits are free, which wakes them all together. A follower that finds its
-/// znode touched writes nothing, so each grant still costs one touch and one wake-up. If the touch of a follower fails, the
+/// znode touched writes nothing, so each grant still costs about one touch and one wake-up. If the touch of a follower fails, the
 /// chain reaches it later. Every grant follows from the contender's own listing, so safety never depends on a touch.
 extension QueueMachine {
     enum TouchState: Hashable, Sendable {
         case due, inFlight
+    }
+
+    /// The znodes that a contender touches when it is granted permits.
+    enum TouchScope: Hashable, Sendable {
+        /// Many contenders can be granted together, as after a reconnect, and must not all touch each other's znodes.
+        case own
+        /// The contender continues the chain: it is the first waiter, or its predecessor's touch has woken it.
+        case ownAndFollowers
+        /// A contender ahead has touched the znode already.
+        case nothing
     }
 
     struct Replacement: Hashable, Sendable {
@@ -29,8 +39,7 @@ extension QueueMachine {
     mutating func grantAndWakeFollowers(_ own: OwnNode, _ name: ContenderName, in queue: QueueListing) {
         if !injectedBugs.skipsTouch { touch = .due }
         grant(own)
-        // The followers of a contender that did not wait have only just entered, and are listing the queue anyway.
-        if hasWaited, !injectedBugs.wakesOneWaiterAtATime {
+        if touchScope == .ownAndFollowers, !injectedBugs.wakesOneWaiterAtATime {
             let followers = queue.eligibleFollowers(of: name, policy, injectedBugs)
             if !followers.isEmpty { actions.append(.touchFollowers(followers)) }
         }
@@ -38,7 +47,7 @@ extension QueueMachine {
     }
 
     mutating func foundTouched(_ name: String) {
-        if case .listing(let own) = phase, own.name == name { isTouched = true }
+        if case .listing(let own) = phase, own.name == name { touchScope = .nothing }
     }
 
     mutating func touchIfDue() {

@@ -32,6 +32,7 @@ extension QueueMachine {
     mutating func wait(_ own: OwnNode, _ view: QueueView) {
         hasWaited = true
         guard let predecessor = view.predecessor, case .afterPredecessor(let isHead) = view.grantCondition else {
+            touchScope = .ownAndFollowers
             // A listing requested before the child watch was set may be missing the latest change.
             return watches[Self.allChildren] == .set ? transition(to: .firstWaiter(own)) : begin(.listAndWatch(own))
         }
@@ -134,8 +135,11 @@ extension QueueMachine {
         if name == Self.allChildren {
             return handleChildrenChanged()
         }
-        // The response precedes that of the listing which follows.
-        if policy.isSemaphore, case .waiting(let wait) = phase { actions.append(.checkTouch(wait.own.name)) }
+        if policy.isSemaphore, case .waiting(let wait) = phase, kind != .deleted {
+            touchScope = .ownAndFollowers
+            // The response precedes that of the listing which follows.
+            actions.append(.checkTouch(wait.own.name))
+        }
         switch kind {
         case .deleted: handleDeletion(name)
         case .dataChanged, .created, .childrenChanged, .other:

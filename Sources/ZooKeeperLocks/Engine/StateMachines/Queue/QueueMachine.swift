@@ -115,8 +115,7 @@ struct QueueMachine: Sendable {
 
     /// Set while a write to the contender's znode is due or in flight.
     var touch: TouchState?
-    /// Whether a contender ahead has already touched the znode.
-    var isTouched = false
+    var touchScope = TouchScope.own
     /// The reader's znode that replaces the writer's during a downgrade.
     @Boxed var replacement: Replacement? = nil
     /// The most recent revocation request found in the contender's znode.
@@ -212,7 +211,7 @@ struct QueueMachine: Sendable {
             // The parent may have been recreated with different data in the meantime.
             parentIsOurs = nil
             (parentPermits, parentReadFailure) = (nil, nil)
-            (touch, isTouched) = (nil, false)
+            (touch, touchScope) = (nil, .own)
             phase = .entering(created: nil, listed: nil)
             actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             firstNode = nil

@@ -107,6 +107,14 @@ import ZooKeeper
                 == (wasTouched ? [.watch(own)] : [.touchFollowers(Array(followers[..<2])), .touch(own)]))
     }
 
+    @Test func waiterThatIsGrantedAfterAReconnectTouchesOnlyItsOwnNode() {
+        let (ahead, own) = ([name(1, .permits(6)), name(2, single)], name(5, single, isOwn: true))
+        var harness = entered(.permits(1, of: 6), behind: ahead)
+        harness.send(.suspended)
+        harness.send(.connected)
+        #expect(harness.list(.success([ahead[1], own, name(6, single)])).dropFirst(2) == [.touch(own)])
+    }
+
     @Test func unauthorizedTouchIsReported() {
         let own = name(5, single, isOwn: true)
         var harness = entered(policy, behind: [], followedBy: [name(6, single)])
