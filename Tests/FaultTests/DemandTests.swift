@@ -44,7 +44,7 @@ extension FaultTests {
                     try await ZooKeeperClient.with(.quiet(follower.connectString)) { poller in
                         let held = try await holder.lock("/lock").acquire()
                         #expect(try await poller.lock("/lock").tryAcquire() == nil)
-                        await partitionable.delay(.milliseconds(300), from: leader, to: follower)
+                        await partitionable.delay(.milliseconds(500), from: leader, to: follower)
                         await held.release()
                         try #require(try await poller.exists(held.node) != nil, "the follower should be lagging")
                         #expect(try await poller.lock("/lock").withLockIfAvailable { _ in true } == true)

@@ -36,6 +36,7 @@ extension MachineDriver {
     }
 
     private func expectsBusyQueue(in session: Session) -> Bool {
+        if client.isShuttingDown { return false }
         if configuration.expectsBusyQueue { return true }
         // The caller expects to be notified of its position, which only a znode has.
         guard ticket.onPosition == nil || configuration.turns != nil else { return false }
@@ -45,23 +46,20 @@ extension MachineDriver {
         }
     }
 
-    /// Takes one round trip. After any error, the contender enters the queue, which retries or reports the cause.
+    /// Takes one round trip. After an error or in a shutdown, the usual entry retries or reports the cause.
     private func checkAvailability(in session: Session) {
         let (policy, stripes) = (lockQueue.policy, ticket.queues?.stripes)
         let settingsPath = stripes?.path ?? (policy.isSemaphore ? lockQueue.path : nil)
         let check = Locked(AvailabilityCheck(pendingCount: queueCount + (settingsPath == nil ? 1 : 2)))
         let record: @Sendable (AvailabilityCheck.Finding) -> Void = { [self] finding in
             switch check.withLock({ $0.record(finding) }) {
-            case .busy(let queue, let position): post(.foundBusy(queue: queue, position))
-            case .nothing, .inconclusive: enterQueue(in: session)
+            case .busy(let queue, let position) where !client.isShuttingDown: post(.foundBusy(queue: queue, position))
+            case .busy, .nothing, .inconclusive: enterQueue(in: session)
             case nil: break
             }
         }
-        // A lagging server could still list a holder whose release has been confirmed. It has caught up by the time it
-        // completes a write, whereas even a deposed leader responds to `sync`.
-        session.submit(.commit([.check(path(ofQueue: 0), version: nil)]), deadline: deadline) {
-            guard case .failure(let failure) = $0, failure.code != .noNode else { return record(.nothing) }
-            record(.inconclusive)
+        session.submit(AvailabilityCheck.barrier(for: paths, acl: configuration.acl), deadline: deadline) {
+            record(AvailabilityCheck.finding(ofBarrier: $0))
         }
         if let settingsPath {
             session.submit(.get(settingsPath, watch: nil), deadline: deadline) {

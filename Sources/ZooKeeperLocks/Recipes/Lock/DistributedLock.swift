@@ -93,7 +93,7 @@ public struct DistributedLock: Sendable {
     }
 
     /// Acquires the lock if it is free, and returns `nil` otherwise. This method waits for the server's response, but
-    /// not for other contenders.
+    /// not for other contenders. If such a call has just failed, a free lock takes two round trips instead of one.
     ///
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` except `timedOut`, or
     ///   ``LockError/session(_:)`` if the server does not respond in time.

@@ -29,9 +29,11 @@ import ZooKeeperTestKit
         }
     }
 
+    private let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+
     /// A long session timeout keeps the client's memory of a busy queue from expiring on a slow machine.
     private func withClient(_ body: (ZooKeeperClient) async throws -> Void) async throws {
-        try await MemoryEnsemble(tickTime: .seconds(30)).with(.quiet("memory:2181", sessionTimeout: .seconds(600))) {
+        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(600))) {
             try await body($0)
         }
     }
@@ -60,6 +62,46 @@ import ZooKeeperTestKit
                 #expect(try await client.exists(lock.path)?.cversion != before)
                 await held.release()
             }
+        }
+    }
+
+    @Test func busyQueueHidesNeitherAMissingPermissionNorAShutdown() async throws {
+        try await withClient { client in
+            let lock = try client.lock("/p")
+            let held = try await lock.acquire()
+            #expect(try await lock.tryAcquire() == nil)
+            try await client.setACL([ACL([.read, .delete], scheme: "world", id: "anyone")], of: lock.path)
+            let denial = await #expect(throws: LockError.self) { try await lock.tryAcquire() }
+            #expect(denial?.session?.code == .notAuthorized)
+            await held.release()
+
+            let other = try client.lock("/q")
+            let lease = try await other.acquire()
+            #expect(try await other.tryAcquire() == nil)
+            async let shutdown: Void = client.shutDown()
+            // This wait ends when the shutdown begins.
+            _ = try? await other.acquire()
+            let error = await #expect(throws: LockError.self) { try await other.tryAcquire() }
+            #expect(error?.category == .shuttingDown)
+            await lease.release()
+            await shutdown
+        }
+    }
+
+    @available(macOS 26, *) @Test func checkEndsOnCancellationAndSurvivesALostResponse() async throws {
+        try await withClient { client in
+            let lock = try client.lock("/p")
+            let held = try await lock.acquire()
+            #expect(try await lock.tryAcquire() == nil)
+            await held.release()
+            await ensemble.whilePaused {
+                let call = Task.immediate { try await lock.tryAcquire() }
+                call.cancel()
+                await #expect(throws: LockError.cancelled(lock.path)) { try await call.value }
+            }
+            try await ensemble.dropNextReply(of: client)
+            try await #require(try await lock.tryAcquire()).release()
+            try await expectNoChildren(at: lock.path, client)
         }
     }
 

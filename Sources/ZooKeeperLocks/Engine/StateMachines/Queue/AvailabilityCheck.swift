@@ -1,9 +1,11 @@
+import ZooKeeper
+
 /// Combines the responses from which a call that does not wait decides whether to enter its queues.
 struct AvailabilityCheck: Sendable {
     enum Finding: Hashable, Sendable {
         case nothing
         case busy(queue: Int, QueueView.Ahead)
-        /// The listings may be stale, or the path has another number of permits or stripes than the call expects.
+        /// The listings may be stale, or an entry would fail for another reason than a busy queue.
         case inconclusive
     }
 
@@ -11,6 +13,24 @@ struct AvailabilityCheck: Sendable {
     private var result = Finding.nothing
 
     init(pendingCount: Int) { self.pendingCount = pendingCount }
+
+    /// Returns the write that precedes the listings. It always fails, because it repeats its first create.
+    ///
+    /// A lagging server could still list a holder whose release has been confirmed. It has caught up once it responds to
+    /// a write, whereas even a deposed leader responds to `sync`. The creates show whether the client may enter at all.
+    static func barrier(for paths: [NodePath], acl: [ACL]) -> Request {
+        .commit(
+            (paths + paths.prefix(1)).map {
+                .create($0.appending(unchecked: "_t_"), data: [], mode: .ephemeral, acl: acl)
+            })
+    }
+
+    static func finding(ofBarrier result: RequestResult) -> Finding {
+        guard case .failure(let failure) = result, [.nodeExists, .noNode].contains(failure.code) else {
+            return .inconclusive
+        }
+        return .nothing
+    }
 
     /// Returns the result once all findings have arrived, in any order. It specifies the first busy queue.
     mutating func record(_ finding: Finding) -> Finding? {
