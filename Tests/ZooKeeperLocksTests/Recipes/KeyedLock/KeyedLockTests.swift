@@ -119,6 +119,19 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func pathThatWasUsedSinceASweepReadItIsNotDeleted() async throws {
+        try await MemoryEnsemble().with { client in
+            let path = try await client.create(NodePath("/key"), data: ParentData.empty).path
+            let stat = try await client.exists(path)
+            try await client.lock(path).withLock { _ in }
+            let (session, result) = (try #require(client.keeper.currentSession), Promise<ZooKeeperError.Code?>())
+            session.services.keys.deleteIfEmpty(path, matching: stat, in: session, deadline: .now + .seconds(60)) {
+                result.resolve($0)
+            }
+            #expect(await result.value() == .notEmpty)
+        }
+    }
+
     @Test func dataWrittenToAKeyPathDuringTheHoldIsNotDeleted() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in

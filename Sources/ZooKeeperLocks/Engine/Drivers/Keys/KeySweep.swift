@@ -10,8 +10,8 @@ import Foundation
 /// One search for the empty key paths that other sessions have left behind.
 ///
 /// An empty path has usually just been released, and deleting it would make its owner's cleanup fail. The sweep therefore
-/// reads a sample twice, and deletes the paths that stayed empty in between. Only if there are any does it continue with
-/// the other keys, until a round deletes nothing.
+/// reads a sample twice, and deletes the paths that stayed empty in between. It continues with further samples until
+/// a round deletes nothing.
 final class KeySweep: Sendable {
     /// The smallest number of paths in a round.
     static let roundSize = 64
@@ -83,18 +83,15 @@ final class KeySweep: Sendable {
         // A shutdown should not wait, so it relies on the servers' clock instead.
         let latest =
             isShuttingDown ? Int64((Date().timeIntervalSince1970 - Self.minimumAge / .seconds(1)) * 1000) : .max
-        delete(candidates.filter { $0.stat.mtime <= latest }.map { ($0.path, $0.stat) })
-    }
-
-    private func delete(_ paths: [(path: NodePath, stat: Stat?)]) {
-        gather(paths) { (item, report: @escaping @Sendable (NodePath?) -> Void) in
+        gather(candidates.filter { $0.stat.mtime <= latest }) {
+            (item, report: @escaping @Sendable (NodePath?) -> Void) in
             keys.deleteIfEmpty(item.path, matching: item.stat, in: session, deadline: deadline) {
                 report($0 == nil ? item.path : nil)
             }
         } completion: { [self] deleted in
             guard !deleted.isEmpty else { return end() }
             state.withLock { $0.hasDeleted = true }
-            delete(nextRound().map { ($0, nil) })
+            readSample()
         }
     }
 
