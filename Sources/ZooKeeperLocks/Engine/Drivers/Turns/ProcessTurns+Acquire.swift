@@ -17,13 +17,20 @@ extension ProcessTurns {
         let maximumHold: Duration?
         /// Whether the task runs in a holder's body, and so keeps waiting during a graceful shutdown.
         let isForHolder: Bool
+        private let turns: ProcessTurns
+        private let timeout: Duration?
 
-        init(onPosition: (@Sendable (QueuePosition) -> Void)?, maximumHold: Duration?, isForHolder: Bool) {
+        init(
+            in turns: ProcessTurns, following plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?,
+            maximumHold: Duration?
+        ) {
             self.onPosition = onPosition
-            (self.maximumHold, self.isForHolder) = (maximumHold, isForHolder)
+            (self.turns, self.maximumHold, isForHolder, timeout) = (turns, maximumHold, plan.isForHolder, plan.timeout)
         }
 
         func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
+
+        func takeOvertime() -> Duration? { turns.waitingContender?.ticket.takeOvertime(after: timeout) }
 
         func grant(_ turn: LocalTurn) {
             // Measure the hold from now rather than from when the task resumes, because that task may itself be stuck.
@@ -96,7 +103,7 @@ extension ProcessTurns {
         if lockQueue.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
         if plan.limit?.length == .zero, heldNode == nil { throw noResponseError() }
         let waiter = Waiter(
-            onPosition: onPosition, maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder)
+            in: self, following: plan, onPosition: onPosition, maximumHold: lockQueue.configuration.maximumHold)
         if plan.caller.depth > 0 { deepen(to: plan.caller.depth) }
         switch requestTurn(waiter, mayWait: !plan.onlyIfAvailable, for: share) {
         case .taken: return (waiter, 0)

@@ -165,12 +165,14 @@ final class LockTicket: CallWait, AdmissionWaiter {
 
     func fail(_ failure: RequestFailure) { abandon(.failed(failure, operation: "acquire")) }
 
-    func takeOvertime() -> Duration? {
-        guard let driver = state.withLock({ $0.contender })?.driver, let timeout = plan.timeout, driver.hasWaited,
+    func takeOvertime() -> Duration? { takeOvertime(after: plan.timeout) }
+
+    func takeOvertime(after timeout: Duration?) -> Duration? {
+        guard let driver = state.withLock({ $0.contender })?.driver, let timeout, driver.hasWaited,
             client.isServerResponding, let roundTrip = reservation?.writeLatency
         else { return nil }
         let overtime = Overtime.length(
-            timeout: timeout, ahead: driver.mostContendersAhead, roundTrip: roundTrip, random: .random(in: 0 ... .max))
+            timeout: timeout, ahead: driver.waitersAhead, roundTrip: roundTrip, random: .random(in: 0 ... .max))
         state.withLock { $0.hasOvertime = overtime != nil }
         return overtime
     }

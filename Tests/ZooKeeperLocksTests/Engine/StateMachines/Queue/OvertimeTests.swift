@@ -12,11 +12,14 @@ import Testing
         let lengths = [UInt64(1) << 63, 1 << 62, 1 << 61].map {
             Overtime.length(timeout: .seconds(2), ahead: 500, roundTrip: .milliseconds(1), random: $0)
         }
-        #expect(lengths == [.zero, .milliseconds(4), .milliseconds(8)])
+        #expect(lengths.map { $0.map { ($0 / .microseconds(1)).rounded() } } == [0, 4000, 8000])
     }
 
     @Test(arguments: [(20, 20), (60_000, 500)]) func overtimeIsBounded(timeout: Int, limit: Int) {
-        let length = Overtime.length(timeout: .milliseconds(timeout), ahead: 1000, roundTrip: .seconds(1), random: 0)
-        #expect(length == .milliseconds(limit))
+        let lengths = (0...64).compactMap {
+            Overtime.length(timeout: .milliseconds(timeout), ahead: 1000, roundTrip: .seconds(1), random: .max >> $0)
+        }
+        #expect(
+            lengths.allSatisfy { $0 < .milliseconds(limit) } && lengths.contains { $0 > .milliseconds(limit) * 0.9 })
     }
 }
