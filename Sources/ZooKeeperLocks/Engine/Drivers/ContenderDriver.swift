@@ -41,8 +41,8 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// The number of contenders ahead and the head of the queue, as of the latest listing; `nil` before the first one.
     var lastKnownPosition: QueueView.Ahead? { get }
 
-    /// An estimate of the waiters ahead in the longest of the queues, from the latest listings.
-    var waitersAhead: Int { get }
+    /// The number of contenders ahead in the longest of the queues, as of the latest listings.
+    var contendersAhead: Int { get }
 
     /// Whether the contender had to wait for other contenders.
     var hasWaited: Bool { get }

@@ -35,7 +35,7 @@ final class MultiLockDriver: MachineDriver {
 
     func downgrade() { withCore(\.contender)?.completeDowngrade(.failure(RequestFailure(.invalidArgument))) }
     var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition?.ahead } }
-    var waitersAhead: Int { withCore { $0.machine.queues.compactMap(\.lastKnownPosition?.count).max() ?? 0 } }
+    var contendersAhead: Int { withCore { $0.machine.queues.compactMap(\.lastKnownPosition?.count).max() ?? 0 } }
 
     // MARK: MachineDriver
 

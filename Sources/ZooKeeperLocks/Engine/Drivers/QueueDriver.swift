@@ -42,14 +42,7 @@ final class QueueDriver: MachineDriver {
 
     func downgrade() { post(.downgrade) }
     var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition } }
-
-    var waitersAhead: Int {
-        let ahead = lastKnownPosition?.count ?? 0
-        guard let permits = lockQueue.policy.permits, case .permits(let count) = lockQueue.policy.claim else {
-            return ahead
-        }
-        return ahead - permits / max(count, 1)
-    }
+    var contendersAhead: Int { lastKnownPosition?.count ?? 0 }
 
     // MARK: MachineDriver
 

@@ -172,7 +172,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
             client.isServerResponding, let roundTrip = reservation?.writeLatency
         else { return nil }
         let overtime = Overtime.length(
-            timeout: timeout, ahead: driver.waitersAhead, roundTrip: roundTrip, random: .random(in: 0 ... .max))
+            timeout: timeout, ahead: driver.contendersAhead, policy: lockQueue.policy, roundTrip: roundTrip,
+            random: .random(in: 0..<1))
         state.withLock { $0.hasOvertime = overtime != nil }
         return overtime
     }

@@ -2,9 +2,8 @@
 ///
 /// If calls with equal timeouts arrive faster than the lock can be granted, the waiters at the front are always about to
 /// time out. Each needs two round trips to learn that its predecessor has left. Once their deadlines are closer together
-/// than that, every waiter leaves just too early, and the lock is never granted. A constant extension would only shift
-/// the deadlines. A random one with an exponential distribution thins out the front of the queue,
-/// and leaves the first waiter the same expected time however long it has already stayed.
+/// than that, every waiter leaves just too early, and the lock is never granted. Extending every wait would only shift
+/// the deadlines. Instead, a random sample that the lock can keep up with stays for a random time, and the rest leave.
 enum Overtime {
     /// This comes out of the time that a call may spend leaving its queue.
     static let maximum = Duration.milliseconds(500)
@@ -12,13 +11,18 @@ enum Overtime {
     /// Returns `nil` if the waiter should leave on time.
     ///
     /// - Parameters:
-    ///   - ahead: The contenders that the waiter found ahead of it, most of which arrived within one `timeout`.
-    ///   - random: Uniformly distributed bits.
-    static func length(timeout: Duration, ahead: Int, roundTrip: Duration, random: UInt64) -> Duration? {
-        guard ahead >= 4, timeout > .zero, roundTrip * ahead * 4 >= timeout else { return nil }
-        let limit = min(timeout, maximum)
-        let halfLives = Double(random.leadingZeroBitCount) + Double(random % 256) / 256
-        // Clamping to the limit would make the latest deadlines equal again.
-        return limit * (min(roundTrip * 4 / limit, 0.25) * halfLives).truncatingRemainder(dividingBy: 1)
+    ///   - ahead: The contenders that the waiter found ahead of it. Those that wait have arrived within one `timeout`.
+    ///   - random: A uniformly distributed number in `0..<1`.
+    static func length(timeout: Duration, ahead: Int, policy: QueuePolicy, roundTrip: Duration, random: Double)
+        -> Duration?
+    {
+        let holders =
+            if let total = policy.permits, case .permits(let count) = policy.claim { total / max(count, 1) } else { 1 }
+        guard ahead - holders >= 4, timeout > .zero else { return nil }
+        // Both rates are per round trip. A permit passes through a queue at most once in about six round trips.
+        let (arrivals, sustainable) = (roundTrip / timeout * Double(ahead - holders), 1 + Double(holders) / 6)
+        let share = min(sustainable / arrivals, 1)
+        guard arrivals >= 0.25, random < share else { return nil }
+        return min(roundTrip * 16, timeout, maximum) * (random / share)
     }
 }

@@ -3,23 +3,32 @@ import Testing
 @testable import ZooKeeperLocks
 
 @Suite struct OvertimeTests {
+    /// Returns the overtimes among 1,000 waiters with evenly spaced random numbers.
+    private func lengths(
+        ahead: Int, _ policy: QueuePolicy = .exclusive, timeout: Duration = .seconds(1),
+        roundTrip: Duration = .milliseconds(1)
+    ) -> [Duration] {
+        (0..<1000).compactMap {
+            Overtime.length(
+                timeout: timeout, ahead: ahead, policy: policy, roundTrip: roundTrip, random: Double($0) / 1000)
+        }
+    }
+
     @Test func waiterLeavesOnTimeUnlessDeadlinesAreCrowded() {
-        #expect(Overtime.length(timeout: .seconds(2), ahead: 400, roundTrip: .milliseconds(1), random: 0) == nil)
-        #expect(Overtime.length(timeout: .seconds(2), ahead: 3, roundTrip: .seconds(1), random: 0) == nil)
+        #expect(lengths(ahead: 200) == [] && lengths(ahead: 300).count == 1000)
+        #expect(lengths(ahead: 4, roundTrip: .seconds(1)) == [])
+        #expect(lengths(ahead: 5000, .permits(1, of: 5000)) == [])
     }
 
-    @Test func halfOfTheWaitersLeaveInEveryFourRoundTrips() {
-        let lengths = [UInt64(1) << 63, 1 << 62, 1 << 61].map {
-            Overtime.length(timeout: .seconds(2), ahead: 500, roundTrip: .milliseconds(1), random: $0)
-        }
-        #expect(lengths.map { $0.map { ($0 / .microseconds(1)).rounded() } } == [0, 4000, 8000])
+    @Test func numberOfWaitersThatStayDependsOnThePermitsAndNotOnTheArrivals() {
+        #expect([10_000, 100_000].map { lengths(ahead: $0).count } == [117, 12])
+        #expect(lengths(ahead: 10_020, .permits(2, of: 40)).count == 434)
     }
 
-    @Test(arguments: [(20, 20), (60_000, 500)]) func overtimeIsBounded(timeout: Int, limit: Int) {
-        let lengths = (0...64).compactMap {
-            Overtime.length(timeout: .milliseconds(timeout), ahead: 1000, roundTrip: .seconds(1), random: .max >> $0)
-        }
-        #expect(
-            lengths.allSatisfy { $0 < .milliseconds(limit) } && lengths.contains { $0 > .milliseconds(limit) * 0.9 })
+    @Test(arguments: [(1000, 1, 16), (20, 5, 20), (60_000, 100, 500)])
+    func overtimesAreDistinctAndBounded(timeout: Int, roundTrip: Int, limit: Int) throws {
+        let all = lengths(ahead: 300, timeout: .milliseconds(timeout), roundTrip: .milliseconds(roundTrip))
+        let longest = try #require(all.max())
+        #expect(Set(all).count == all.count && longest < .milliseconds(limit) && longest > .milliseconds(limit) * 0.9)
     }
 }
