@@ -48,8 +48,10 @@ struct Behavior {
     /// Returns the error for a wait that timed out for another reason than a busy lock.
     ///
     /// - Parameter former: The error of `.v1`, if that does not report the cause.
-    func error(forTimeout cause: @autoclosure () -> ZooKeeperError, formerly former: LockError? = nil) -> LockError {
-        guard !isV1 else { return former ?? .session(cause()) }
+    func error(
+        forTimeout cause: @autoclosure () -> ZooKeeperError, formerly former: @autoclosure () -> LockError? = nil
+    ) -> LockError {
+        guard !isV1 else { return former() ?? .session(cause()) }
         var error = cause()
         error.isAlwaysThrown = true
         return .session(error)

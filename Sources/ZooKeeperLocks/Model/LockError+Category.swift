@@ -46,6 +46,7 @@ extension LockError {
     private static func category(of error: ZooKeeperError) -> Category {
         if let diagnosis = error.diagnosis { return diagnosis == .backlog ? .overloaded : .invalidUse }
         switch error.code {
+        case .requestTimedOut: return .unavailable
         case .cancelled: return .cancelled
         case .closed: return .shuttingDown
         case .tooManyEphemeralNodes, .tooManyWatches, .tooManySessions, .tooManyWaitingCalls: return .overloaded

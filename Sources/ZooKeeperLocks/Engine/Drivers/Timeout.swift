@@ -23,9 +23,13 @@ struct Timeout {
         if ahead ?? 0 == 0, let obstacle = client.timeoutError(operation: "acquire", path: path) {
             return client.behavior.error(forTimeout: obstacle)
         }
-        let timedOut = LockError.timedOut(path, ahead: ahead, holder: holder)
+        var timedOut: LockError { .timedOut(path, ahead: ahead, holder: holder) }
         if isBusy, isResponding { return timedOut }
-        return client.behavior.error(forTimeout: cause(in: client, isResponding: isResponding), formerly: timedOut)
+        // Thousands of calls can expire behind a silent server, and a connection without an obstacle explains nothing.
+        return client.behavior.error(
+            forTimeout: cause(
+                in: client, isResponding: isResponding, explains: ahead != nil || client.state != .connected),
+            formerly: timedOut)
     }
 
     /// Returns the error for a call that does not wait for other contenders, but got no result from the servers.
@@ -35,11 +39,13 @@ struct Timeout {
         return .session(error)
     }
 
-    private func cause(in client: ZooKeeperClient, isResponding: Bool) -> ZooKeeperError {
+    private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
         let isBacklog = isResponding && delay != nil
         var error = ZooKeeperError.timeout(
             causedBy: .requestTimedOut, operation: "acquire", path: path,
-            detail: isBacklog ? Self.backlogDetail : client.explaining("no response in time") + Self.outageRemedy)
+            detail: isBacklog
+                ? Self.backlogDetail
+                : explains ? client.explaining(Self.noResponse) + Self.outageRemedy : Self.silenceDetail)
         if isBacklog { error.diagnosis = .backlog }
         return error
     }
@@ -50,5 +56,7 @@ struct Timeout {
     }
 
     static let backlogDetail = "this client has a backlog of lock calls; reduce its load, or add instances"
+    private static let noResponse = "no response in time"
+    private static let silenceDetail = noResponse + outageRemedy
     private static let outageRemedy = "; check that the servers are reachable and have a quorum, or allow more time"
 }
