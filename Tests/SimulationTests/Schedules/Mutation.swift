@@ -23,7 +23,6 @@ enum Mutation: String, CaseIterable, Sendable {
     case headWatchesOneHolder
     case pokeOmitted
     case waitersWokenOneByOne
-    case blockedFollowerTouched
     case anyWriteTakenForTouch
     case vacancyOfAnotherParent
     case vacancyWithGaps
@@ -58,7 +57,6 @@ enum Mutation: String, CaseIterable, Sendable {
         case .headWatchesOneHolder: rules.queue.watchesOnlyLastHolder = true
         case .pokeOmitted: rules.queue.skipsTouch = true
         case .waitersWokenOneByOne: rules.queue.wakesOneWaiterAtATime = true
-        case .blockedFollowerTouched: rules.queue.touchesBlockedFollower = true
         case .anyWriteTakenForTouch: rules.queue.takesAnyWriteForTouch = true
         case .vacancyOfAnotherParent: rules.fastPath.trustsRecreatedParent = true
         case .vacancyWithGaps: rules.fastPath.ignoresSequenceGaps = true
@@ -157,10 +155,11 @@ enum Mutation: String, CaseIterable, Sendable {
             (setting.contenders, setting.clients, setting.timeoutPercent, setting.tryLockPercent) = (30, 30, 0, 0)
             (setting.clientDelay, setting.memberDelay) = (20...20, 1...1)
             (setting.meanArrivalTime, setting.meanHoldTime, setting.maxGrantDelay) = (1, 300, 450)
-        case .blockedFollowerTouched, .anyWriteTakenForTouch:
-            setting.recipe = .semaphore(permits: 3, most: 1)
+        case .anyWriteTakenForTouch:
+            setting.recipe = .semaphore(permits: 8, most: 6)
+            (setting.contenders, setting.clients) = (12, 12)
             (setting.meanHoldTime, setting.maxGrantDelay, setting.timeoutPercent) = (4000, 1000, 0)
-            if self == .anyWriteTakenForTouch { setting.externalWrites = 300 }
+            (setting.externalWrites, setting.length) = (100, 5000)
         case .vacancyOfAnotherParent:
             // Delay the watch events for the lock path.
             setting = .uncontended(pathRemovals: 5)

@@ -12,9 +12,6 @@ extension QueueDriver {
                 return entry.post(queueRequest.event(result.map { _ in .done }))
             }
             entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
-                if PermitTouch.isTouched(result, record: contents.record) {
-                    return entry.post(queueRequest.event(.success(.done)))
-                }
                 guard case .success(.data(let data, let stat)) = result else {
                     return entry.post(queueRequest.event(result.flatMap { _ in .failure(.unexpectedReply) }))
                 }

@@ -32,8 +32,6 @@ struct InjectedBugs: Hashable, Sendable {
     var skipsTouch = false
     /// Bug: leaves each waiter to wake the next one, however many permits are free.
     var wakesOneWaiterAtATime = false
-    /// Bug: also touches the first follower that must still wait, which then omits the touch that its successor needs.
-    var touchesBlockedFollower = false
     /// Bug: omits the touch after any write to the znode, although that write may have preceded the grant.
     var takesAnyWriteForTouch = false
     /// Bug: treats every contender that is granted the lock immediately as the head, although a reader may have other

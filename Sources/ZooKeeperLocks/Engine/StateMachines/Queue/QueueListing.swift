@@ -61,13 +61,10 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
     }
 
     /// Returns the waiters directly behind `own` for which enough permits are free, up to a limit.
-    func eligibleFollowers(of own: ContenderName, _ policy: QueuePolicy, _ injectedBugs: InjectedBugs = .none)
-        -> [String]
-    {
+    func eligibleFollowers(of own: ContenderName, _ policy: QueuePolicy) -> [String] {
         guard let permits = policy.permits, let ahead = ahead(of: own) else { return [] }
         let queue = Ahead(contenders: contenders, start: ahead.start, count: contenders.count)
         var free = queue.prefix(ahead.count + 1).reduce(permits) { $0 - policy.weight($1) }
-        if injectedBugs.touchesBlockedFollower { free += 1 }
         var followers: [String] = []
         for follower in queue.dropFirst(ahead.count + 1).prefix(PermitTouch.maximumFollowers) {
             free -= policy.weight(follower)

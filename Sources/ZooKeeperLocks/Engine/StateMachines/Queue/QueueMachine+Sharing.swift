@@ -40,7 +40,7 @@ extension QueueMachine {
         if !injectedBugs.skipsTouch { touch = .due }
         grant(own)
         if touchScope == .ownAndFollowers, !injectedBugs.wakesOneWaiterAtATime {
-            let followers = queue.eligibleFollowers(of: name, policy, injectedBugs)
+            let followers = queue.eligibleFollowers(of: name, policy)
             if !followers.isEmpty { actions.append(.touchFollowers(followers)) }
         }
         touchIfDue()
