@@ -24,6 +24,7 @@ enum Mutation: String, CaseIterable, Sendable {
     case pokeOmitted
     case waitersWokenOneByOne
     case anyWriteTakenForTouch
+    case sharedListingWithoutWeights
     case vacancyOfAnotherParent
     case vacancyWithGaps
     case vacancyBehindOtherReaders
@@ -58,6 +59,7 @@ enum Mutation: String, CaseIterable, Sendable {
         case .pokeOmitted: rules.queue.skipsTouch = true
         case .waitersWokenOneByOne: rules.queue.wakesOneWaiterAtATime = true
         case .anyWriteTakenForTouch: rules.queue.takesAnyWriteForTouch = true
+        case .sharedListingWithoutWeights: rules.queue.ignoresWeightsInSharedListing = true
         case .vacancyOfAnotherParent: rules.fastPath.trustsRecreatedParent = true
         case .vacancyWithGaps: rules.fastPath.ignoresSequenceGaps = true
         case .vacancyBehindOtherReaders: rules.queue.assumesEveryHolderIsFirst = true
@@ -160,6 +162,9 @@ enum Mutation: String, CaseIterable, Sendable {
             (setting.contenders, setting.clients) = (12, 12)
             (setting.meanHoldTime, setting.maxGrantDelay, setting.timeoutPercent) = (4000, 1000, 0)
             (setting.externalWrites, setting.length) = (100, 5000)
+        case .sharedListingWithoutWeights:
+            setting.recipe = .semaphore(permits: 4, most: 3)
+            (setting.clients, setting.meanArrivalTime) = (2, 100)
         case .vacancyOfAnotherParent:
             // Delay the watch events for the lock path.
             setting = .uncontended(pathRemovals: 5)

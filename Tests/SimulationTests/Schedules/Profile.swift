@@ -93,7 +93,7 @@ enum Profile: String, CaseIterable, Sendable {
         case .manyPermits:
             setting.recipe = .semaphore(permits: 5 + random.below(4), most: 1 + random.below(4))
             setting.contenders = 14 + random.below(6)
-            setting.clients = setting.contenders
+            setting.clients = setting.contenders / (1 + random.below(4))
             (setting.meanArrivalTime, setting.meanHoldTime) = (50, 400)
             if often { setting.externalWrites = 300 }
             if random.chance(20) { setting.privateClients = 3 }

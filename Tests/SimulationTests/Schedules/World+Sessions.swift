@@ -252,6 +252,7 @@ extension World {
         }
         if request.request.isWrite, result.code == nil { countCompletedMove(number) }
         completeLeftoversRequest(request, result.mapError { RequestFailure($0.code) })
+        shareListing(in: result, number)
         completeTouchRead(request, result.mapError { RequestFailure($0.code) }, number)
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {

@@ -3,10 +3,16 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// Models how `QueueDriver` touches the znodes of a semaphore's waiters.
+/// Models how `QueueDriver` wakes a semaphore's waiters, with touches and with shared listings.
 extension World {
     mutating func read(_ name: String, for sender: Client.Sender, _ client: Int) {
         submit(.get(Self.path.appending(unchecked: name), watch: false), for: sender, client)
+    }
+
+    mutating func shareListing(in result: Result<Reply, TransportError>, _ client: Int) {
+        guard case .semaphore = setting.recipe, case .success(.children(let names, _)) = result else { return }
+        let listing = QueueListing(names)
+        for number in attached(to: client) { post(number, .listingShared(listing), of: contenders[number].entry) }
     }
 
     mutating func completeTouchRead(_ request: Client.Request, _ result: RequestResult, _ client: Int) {

@@ -71,7 +71,8 @@ extension MachineDriver {
         }
         for (queue, path) in paths.enumerated() {
             session.services.listings.list(path, in: session, within: client.configuration.requestTimeout) {
-                let position = try? $0.get().read { QueueListing($0) }.positionIfBusy(for: policy)
+                let position = try? $0.get().read { self.shareListing(QueueListing($0), in: session.services) }
+                    .positionIfBusy(for: policy)
                 record(position.map { .busy(queue: queue, $0) } ?? .nothing)
             }
         }

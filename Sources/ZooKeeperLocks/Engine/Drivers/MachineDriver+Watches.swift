@@ -15,9 +15,16 @@ extension MachineDriver {
         entry.services.listings.list(
             path, in: entry.session, within: client.configuration.requestTimeout, joining: joining
         ) {
-            let listing = $0.map { $0.read { QueueListing($0) } }
+            let listing = $0.map { $0.read { entry.driver.shareListing(QueueListing($0), in: entry.services) } }
             entry.post(event(listing.mapError { $0.requiringPermission("read", on: path) }))
         }
+    }
+
+    /// Passes a new listing to the session's waiters for permits, and returns it.
+    @discardableResult
+    func shareListing(_ listing: QueueListing, in services: SessionServices) -> QueueListing {
+        if let permits = lockQueue.policy.permits { services.permitWaiters.share(listing, permits: permits) }
+        return listing
     }
 
     /// Lists a queue and watches its children.
@@ -29,7 +36,11 @@ extension MachineDriver {
             guard trackListWatch(watch, ofQueue: queue, of: entry) else { return }
             let request = queueRequest.request(on: path, .init(acl: configuration.acl), watch: watch)
             entry.session.submit(request, deadline: deadline) { result in
-                entry.post(.inQueue(queue, queueRequest.event(result.map { .init($0, in: entry.session.id) })))
+                let event = queueRequest.event(result.map { .init($0, in: entry.session.id) })
+                if case .listed(_, .success(let listing)) = event {
+                    entry.driver.shareListing(listing, in: entry.services)
+                }
+                entry.post(.inQueue(queue, event))
             }
         } catch  where outlasts(error) {
             entry.post(.inQueue(queue, queueRequest.event(.failure(RequestFailure(.throttled)))))

@@ -12,6 +12,9 @@ extension QueueDriver {
                 return entry.post(queueRequest.event(result.map { _ in .done }))
             }
             entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
+                if PermitTouch.isTouched(result, record: contents.record) {
+                    return entry.post(queueRequest.event(.success(.done)))
+                }
                 guard case .success(.data(let data, let stat)) = result else {
                     return entry.post(queueRequest.event(result.flatMap { _ in .failure(.unexpectedReply) }))
                 }
@@ -37,7 +40,9 @@ extension QueueDriver {
             let expiry = Uptime.now + entry.session.timeout
             entry.services.deniedTouches.withLock { $0.insert(lockQueue.pathHash, until: expiry) }
         }
-        for name in PermitTouch.order(of: names, recordSize: contents.record.count) {
+        // The session's own waiters receive the same listing, and touch their znodes themselves.
+        let others = entry.services.permitWaiters.entries.withLock { own in names.filter { own[$0] == nil } }
+        for name in PermitTouch.order(of: others, recordSize: contents.record.count) {
             let node = path.appending(unchecked: name)
             entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
                 guard let request = PermitTouch.request(for: node, after: result) else { return recordDenial(result) }

@@ -11,6 +11,8 @@ final class QueueDriver: MachineDriver {
         var record: [UInt8] = []
         /// The znode that was created most recently, so that its path need not be built again.
         var created: (name: String, node: NodePath)?
+        /// The name under which the contender is among its session's ``PermitWaiters``.
+        var waitingName: String?
     }
 
     let lockQueue: LockQueue
@@ -71,7 +73,9 @@ final class QueueDriver: MachineDriver {
             return
         }
         switch consume action {
-        case .notifyPosition(let own, let view): notifyPosition(own, view, in: path)
+        case .notifyPosition(let own, let view):
+            receiveSharedListings(as: view.grantCondition == .now ? nil : own.name, entry)
+            notifyPosition(own, view, in: path)
         case .grant(let own):
             guard let session = entry?.session else { return }
             finishWait(.granted(.init(own: own, claim: lockQueue.policy.claim, session: session)))
@@ -79,7 +83,9 @@ final class QueueDriver: MachineDriver {
         case .notifyDowngrade(let result): withCore(\.contender)?.completeDowngrade(result)
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
         case .reportExit(let reason, let ahead): reportExit(reason, ahead, path)
-        case .awaitSession: ticket.requestAdmission()
+        case .awaitSession:
+            receiveSharedListings(as: nil, entry)
+            ticket.requestAdmission()
         case .abandonCreate(let prefix): abandonCreate(prefix, in: paths, entry)
         case .discard(let name): entry?.session.discard(node(name)) { entry?.post(.deleted(name: name, $0)) }
         case .reportOrphan(let name, let failure): entry?.session.reportOrphan(node(name), isNameKnown: false, failure)
@@ -93,7 +99,9 @@ final class QueueDriver: MachineDriver {
                     "zookeeper.lock.path": "\(path)", "zookeeper.lock.node": "\(name)",
                     "zookeeper.lock.error": "\(failure.code)",
                 ])
-        case .end: end()
+        case .end:
+            receiveSharedListings(as: nil, entry)
+            end()
         case .pause(let length, let step): pause(length, of: entry, .paused(step: step))
         case .yield(let own): prepareHandoff(of: own, entry)
         case .create, .list, .listAndWatch, .createParents, .watch, .readParent, .touch, .replace, .verify, .flush,

@@ -14,6 +14,7 @@ final class SessionServices: Sendable {
     let verifications = SharedVerifications()
     let fastPaths = FastPaths()
     let localHandoff = LocalHandoff()
+    let permitWaiters = PermitWaiters()
     let keys = KeyPaths()
     let deferredWork = DeferredWork()
     let leftovers = LeftoverNodesDriver()

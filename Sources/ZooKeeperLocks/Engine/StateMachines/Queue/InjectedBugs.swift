@@ -34,6 +34,8 @@ struct InjectedBugs: Hashable, Sendable {
     var wakesOneWaiterAtATime = false
     /// Bug: omits the touch after any write to the znode, although that write may have preceded the grant.
     var takesAnyWriteForTouch = false
+    /// Bug: counts the contenders in another waiter's listing instead of their permits.
+    var ignoresWeightsInSharedListing = false
     /// Bug: treats every contender that is granted the lock immediately as the head, although a reader may have other
     /// readers ahead of it.
     var assumesEveryHolderIsFirst = false

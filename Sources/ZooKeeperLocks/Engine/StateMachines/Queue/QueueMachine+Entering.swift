@@ -151,7 +151,7 @@ extension QueueMachine {
         }
     }
 
-    private mutating func decide(_ own: OwnNode, _ queue: QueueListing) {
+    mutating func decide(_ own: OwnNode, _ queue: QueueListing) {
         let ownName = ContenderName(own.name)
         guard ownName?.sequence != .last else {
             // ZooKeeper 3.8 gives this sequence number to every later znode as well, so the order of arrival is

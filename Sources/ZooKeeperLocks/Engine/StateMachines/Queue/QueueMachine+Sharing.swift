@@ -13,7 +13,7 @@ import ZooKeeper
 /// That chain alone would allow one grant in two round trips. A waiter that is granted permits therefore also touches the
 /// znodes of the followers for which enough permits are free, which wakes them all together. A follower that finds its
 /// znode touched writes nothing, so each grant still costs about one touch and one wake-up. If the touch of a follower fails, the
-/// chain reaches it later. Every grant follows from the contender's own listing, so safety never depends on a touch.
+/// chain reaches it later. Every grant follows from a listing, so safety never depends on a touch.
 extension QueueMachine {
     enum TouchState: Hashable, Sendable {
         case due, inFlight
@@ -44,6 +44,25 @@ extension QueueMachine {
             if !followers.isEmpty { actions.append(.touchFollowers(followers)) }
         }
         touchIfDue()
+    }
+
+    /// Takes the permits if they are free. Any listing that contains the contender's znode can show that, because no
+    /// contender can join ahead of it. Otherwise the listing may predate the znode or a watch, and is ignored.
+    mutating func listingShared(_ queue: QueueListing) {
+        let own: OwnNode? =
+            switch phase {
+            case .waiting(let wait): wait.own
+            case .listing(let own), .firstWaiter(let own): own
+            default: nil
+            }
+        guard let own, let permits = policy.permits, parentPermits == permits,
+            let view = QueueView(queue, own: ContenderName(own.name), policy: policy)
+        else { return }
+        if injectedBugs.ignoresWeightsInSharedListing, view.ahead < permits { return grant(own) }
+        guard view.grantCondition == .now else { return }
+        // The response to a pending listing will be ignored, including whether it has set its watch.
+        watches[Self.allChildren] = nil
+        decide(own, queue)
     }
 
     mutating func foundTouched(_ name: String) {

@@ -170,6 +170,7 @@ struct QueueMachine: Sendable {
             if step == self.step { parentRead(result) } else { recordParentReadFailure(result) }
         case .predecessorYielded(let name): predecessorYielded(name)
         case .touched(let name, let result): touched(name, result)
+        case .listingShared(let queue): listingShared(queue)
         case .foundTouched(let name): foundTouched(name)
         case .downgrade: downgrade()
         case .replaced(let name, let result): replaced(name, result)
@@ -393,6 +394,8 @@ extension QueueMachine {
         case parentRead(step: Int, Result<ParentData, RequestFailure>)
         /// The result of touching the contender's znode.
         case touched(String, Result<Void, RequestFailure>)
+        /// The session has listed the semaphore's queue, for any of its contenders.
+        case listingShared(QueueListing)
         /// Another contender has touched this znode, which belongs to the contender.
         case foundTouched(String)
         /// The writer that holds the lock requests a downgrade to a reader.
