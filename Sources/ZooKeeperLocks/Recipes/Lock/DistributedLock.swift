@@ -68,7 +68,8 @@ public struct DistributedLock: Sendable {
     ///
     /// - Parameters:
     ///   - timeout: The maximum total time to wait, or `nil` for no limit. Wake-ups do not restart the timeout. With a
-    ///     timeout of zero, the lock is acquired only if it is free.
+    ///     timeout of zero, the lock is acquired only if it is free. In a crowded queue, the lock can be granted up to
+    ///     0.5 s after the timeout.
     ///   - onPosition: Called when the contender joins the queue and each time it reads the queue again. It runs on one
     ///     of the client's threads and must not block.
     ///   - file: The caller's file, which is logged if the lease is dropped without being released.

@@ -174,7 +174,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
         let overtime = Overtime.length(
             timeout: timeout, ahead: driver.contendersAhead, policy: lockQueue.policy, roundTrip: roundTrip,
             random: .random(in: 0..<1))
-        state.withLock { $0.hasOvertime = overtime != nil }
+        // Tasks that take turns share this ticket, and another one may still be in its overtime.
+        if overtime != nil { state.withLock { $0.hasOvertime = true } }
         return overtime
     }
 

@@ -12,8 +12,8 @@ import ZooKeeper
 ///
 /// That chain alone would allow one grant in two round trips. A waiter that is granted permits therefore also touches the
 /// znodes of the followers for which enough permits are free, which wakes them all together. A follower that finds its
-/// znode touched writes nothing, so each grant still costs about one touch and one wake-up. If the touch of a follower fails, the
-/// chain reaches it later. Every grant follows from a listing, so safety never depends on a touch.
+/// znode touched writes nothing, so each grant still costs about one touch and one wake-up. If a follower's touch
+/// fails, the chain reaches it later. Every grant follows from a listing, so safety never depends on a touch.
 extension QueueMachine {
     enum TouchState: Hashable, Sendable {
         case due, inFlight
