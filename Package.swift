@@ -3,7 +3,7 @@ import PackageDescription
 
 /// Whether to build only the portable subset: the client, the locks and the in-memory ensemble, without the C client.
 ///
-/// That subset connects over SwiftNIO. Set `ZOOKEEPER_LOCKS_PORTABLE=1` to build it on Linux too, as `Tests/portable`
+/// That subset connects over SwiftNIO. Set `ZOOKEEPER_LOCKS_PORTABLE=1` to build it on Linux too, as `Tests/Checks/portable`
 /// does.
 #if os(Linux)
 let isPortable = Context.environment["ZOOKEEPER_LOCKS_PORTABLE"] == "1"
@@ -249,13 +249,13 @@ if !isPortable {
         .executableTarget(
             name: "test-worker",
             dependencies: ["ProcessControl", "ZooKeeper", "ZooKeeperLocks", .logging],
-            path: "Tests/Worker",
+            path: "Tests/Programs/Worker",
             swiftSettings: settings),
         // The worker that represents this library in the interoperability tests.
         .executableTarget(
             name: "interop-worker",
             dependencies: ["ZooKeeper", "ZooKeeperLocks", .logging],
-            path: "Tests/Interop/swift",
+            path: "Tests/Programs/Interop/swift",
             swiftSettings: settings),
         .testTarget(
             name: "SimulationTests",

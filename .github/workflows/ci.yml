@@ -68,7 +68,7 @@ jobs:
         run: |
           git config --global --add safe.directory '*'
           apt-get update -q && apt-get install -qy --no-install-recommends python3
-      - run: Tests/new-package -c release
+      - run: Tests/Checks/new-package -c release
       - run: swift test
       - run: swift build --enable-all-traits
 
@@ -82,7 +82,7 @@ jobs:
         image: zookeeper:3.9
     steps:
       - uses: actions/checkout@v4
-      - run: ZOOKEEPER_SERVERS=zookeeper:2181 swift run -c release --package-path Tests/Platforms
+      - run: ZOOKEEPER_SERVERS=zookeeper:2181 swift run -c release --package-path Tests/Programs/Platforms
 
   static-linux-sdk:
     runs-on: ubuntu-latest
@@ -102,8 +102,8 @@ jobs:
           swift sdk install --checksum "$(echo "$sdk" | jq -r .checksum)" \
             "https://download.swift.org/swift-6.3.1-release/static-sdk/swift-6.3.1-RELEASE/swift-6.3.1-RELEASE_static-linux-$version.artifactbundle.tar.gz"
       - run: swift build --swift-sdk x86_64-swift-linux-musl --enable-all-traits --target ZooKeeperTestKit
-      - run: swift build --package-path Tests/Platforms --swift-sdk x86_64-swift-linux-musl
-      - run: ZOOKEEPER_SERVERS=zookeeper:2181 Tests/Platforms/.build/x86_64-swift-linux-musl/debug/take-lock
+      - run: swift build --package-path Tests/Programs/Platforms --swift-sdk x86_64-swift-linux-musl
+      - run: ZOOKEEPER_SERVERS=zookeeper:2181 Tests/Programs/Platforms/.build/x86_64-swift-linux-musl/debug/take-lock
 
   macos:
     runs-on: macos-26
@@ -112,4 +112,4 @@ jobs:
       - uses: actions/checkout@v4
       - run: swift test
       - run: brew install zookeeper && zkServer start
-      - run: swift run --package-path Tests/Platforms
+      - run: swift run --package-path Tests/Programs/Platforms

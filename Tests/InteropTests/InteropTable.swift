@@ -3,7 +3,7 @@ import Glibc
 import TestSupport
 import Testing
 
-/// Collects the results and formats them as the table in `Tests/Interop/README.md`.
+/// Collects the results and formats them as the table in `Tests/Programs/Interop/README.md`.
 enum InteropTable {
     struct Row: Sendable {
         var pairing: Pairing

@@ -5,7 +5,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// Runs this library and other libraries concurrently on one lock path. The results form the table in
-/// `Tests/Interop/README.md`.
+/// `Tests/Programs/Interop/README.md`.
 ///
 /// Set `INTEROP_TABLE=write` to regenerate the table. `INTEROP_CONTENDERS` sets the number of contenders per program,
 /// and `INTEROP_CYCLES` sets the number of cycles per contender.

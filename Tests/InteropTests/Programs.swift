@@ -2,7 +2,7 @@ import Glibc
 import Subprocess
 import Testing
 
-/// The worker programs, which `Tests/Interop/build` and `Tests/Interop/build-released` build.
+/// The worker programs, which `Tests/Programs/Interop/build` and `Tests/Programs/Interop/build-released` build.
 enum Programs {
     struct NotBuilt: Error {
         var reason: String
@@ -14,7 +14,7 @@ enum Programs {
         case failed(NotBuilt)
     }
 
-    static let interop = Repository.root + "/Tests/Interop"
+    static let interop = Repository.root + "/Tests/Programs/Interop"
     private static let build = Repository.root + "/.build/interop"
 
     /// Each build runs once and is shared by all tests.

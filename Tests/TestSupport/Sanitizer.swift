@@ -1,4 +1,4 @@
-/// Reports whether `Tests/sanitize` built the tests with a sanitizer.
+/// Reports whether `Tests/Checks/sanitize` built the tests with a sanitizer.
 package enum Sanitizer {
     package static var isOn: Bool {
         #if SANITIZED

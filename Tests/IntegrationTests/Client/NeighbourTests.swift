@@ -63,7 +63,7 @@ struct NeighbourTests {
     }
 }
 
-/// The other library, built from `Tests/Neighbour/neighbour.c`.
+/// The other library, built from `Tests/Programs/Neighbour/neighbour.c`.
 struct Neighbour {
     private typealias Open = @convention(c) (UnsafePointer<CChar>) -> UnsafeMutableRawPointer?
     private typealias Work = @convention(c) (UnsafeMutableRawPointer, UnsafePointer<CChar>, Int32) -> Int32
@@ -85,7 +85,7 @@ struct Neighbour {
     /// Builds the library and loads it as if the application had linked against it.
     init() async throws {
         let source = URL(filePath: #filePath).deletingLastPathComponent()
-            .appending(path: "../../Neighbour/neighbour.c").path
+            .appending(path: "../../Programs/Neighbour/neighbour.c").path
         let directory = FileManager.default.temporaryDirectory.appending(path: "neighbour-\(getpid())")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: directory) }

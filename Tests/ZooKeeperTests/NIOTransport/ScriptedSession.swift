@@ -1,7 +1,7 @@
 #if NIOTransport
 import NIOCore
 
-// `Tests/fuzz` compiles this file into the module itself.
+// `Tests/Checks/fuzz` compiles this file into the module itself.
 #if !FUZZER
 @testable import ZooKeeper
 #endif

@@ -3,7 +3,7 @@ import Testing
 
 @testable import ZooKeeper
 
-// These tests run against the Linux implementations by default, and against the portable ones in `Tests/portable`.
+// These tests run against the Linux implementations by default, and against the portable ones in `Tests/Checks/portable`.
 
 /// Runs blocking code on a new thread and returns its result.
 private func onThread<Value: Sendable>(

@@ -1,0 +1,1 @@
+../../../TestSupport/BehaviorVersion+Environment.swift
