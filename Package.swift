@@ -3,8 +3,8 @@ import PackageDescription
 
 /// Whether to build only the portable subset: the client, the locks and the in-memory ensemble, without the C client.
 ///
-/// That subset connects over SwiftNIO. Set `ZOOKEEPER_LOCKS_PORTABLE=1` to build it on Linux too, as `Tests/Checks/portable`
-/// does.
+/// That subset connects over SwiftNIO. Set `ZOOKEEPER_LOCKS_PORTABLE=1` to build it on Linux too, as
+/// `Tests/Checks/portable` does.
 #if os(Linux)
 let isPortable = Context.environment["ZOOKEEPER_LOCKS_PORTABLE"] == "1"
 #else
@@ -131,12 +131,13 @@ let package = Package(
         // Provides `swift package generate-documentation`. No target uses it, so dependent packages do not fetch it.
         .package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.4.0"),
     ],
+    // A target's name must be unique in an application's whole package graph, so internal modules have a prefix.
     targets: [
         // The in-process mutex. It is a separate module so that every other module can inline it.
-        .target(name: "Locking", swiftSettings: settings),
+        .target(name: "_ZooKeeperMutex", swiftSettings: settings),
         .target(
             name: "ZooKeeper",
-            dependencies: ["Locking", .logging, .serviceLifecycle, .metrics, .configuration]
+            dependencies: ["_ZooKeeperMutex", .logging, .serviceLifecycle, .metrics, .configuration]
                 + Target.Dependency.nioTransport + linuxOnly(["CZooKeeper"]),
             exclude: needsLinux("CTransport", "Platform/Linux", "SecurityLibraries"),
             swiftSettings: clientSettings
@@ -144,13 +145,13 @@ let package = Package(
         .target(
             name: "ZooKeeperLocks",
             dependencies: [
-                "Locking", "ZooKeeper", .logging, .serviceLifecycle, .shutdownTrigger, .metrics, .tracing,
+                "_ZooKeeperMutex", "ZooKeeper", .logging, .serviceLifecycle, .shutdownTrigger, .metrics, .tracing,
             ],
             swiftSettings: settings
         ),
         .target(
             name: "ZooKeeperTestKit",
-            dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks"] + linuxOnly([.subprocess]),
+            dependencies: ["_ZooKeeperMutex", "ZooKeeper", "ZooKeeperLocks"] + linuxOnly([.subprocess]),
             exclude: needsLinux("RealServers"),
             swiftSettings: settings
         ),
@@ -163,7 +164,7 @@ let package = Package(
         // Helpers shared by the test targets.
         .target(
             name: "TestSupport",
-            dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .logging],
+            dependencies: ["_ZooKeeperMutex", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .logging],
             path: "Tests/TestSupport",
             exclude: needsLinux("TestServer+LongSessions.swift"),
             swiftSettings: baseSettings),
@@ -171,7 +172,7 @@ let package = Package(
         .testTarget(
             name: "ZooKeeperTests",
             dependencies: [
-                "Locking", "TestSupport", "ZooKeeper", "ZooKeeperTestKit", .logging,
+                "_ZooKeeperMutex", "TestSupport", "ZooKeeper", "ZooKeeperTestKit", .logging,
                 .product("NIOCore", of: "swift-nio", with: "NIOTransport"),
             ],
             exclude: needsLinux("CTransport"),
@@ -179,7 +180,7 @@ let package = Package(
         .testTarget(
             name: "ZooKeeperLocksTests",
             dependencies: [
-                "Everyday", "Locking", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
+                "Everyday", "_ZooKeeperMutex", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
                 .configuration, .serviceLifecycle, .shutdownTrigger,
                 .product("MetricsTestKit", of: "swift-metrics", with: "MetricsSupport"),
                 .product("InMemoryTracing", of: "swift-distributed-tracing", with: "DistributedTracingSupport"),
@@ -208,24 +209,25 @@ if !isPortable {
     package.targets += [
         // The C client's declarations. Its library is loaded at run time.
         .systemLibrary(name: "CZooKeeper", providers: [.apt(["libzookeeper-mt-dev"])]),
-        .systemLibrary(name: "CProcess"),
+        .systemLibrary(name: "_ZooKeeperCProcess"),
         // Process management for the command-line tools and for the tests' executables.
-        .target(name: "ProcessControl", dependencies: ["CProcess"], swiftSettings: settings),
+        .target(name: "_ZooKeeperProcessControl", dependencies: ["_ZooKeeperCProcess"], swiftSettings: settings),
         .target(
             name: "ZooKeeperFaultKit",
-            dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .nioCore, .nioPosix],
+            dependencies: ["_ZooKeeperMutex", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .nioCore, .nioPosix],
             swiftSettings: settings
         ),
         // Input and output code shared by the command-line tools: durations, JSON lines and terminals.
         .target(
-            name: "ToolArguments",
+            name: "_ZooKeeperToolArguments",
             dependencies: ["ZooKeeper", .argumentParser],
             swiftSettings: settings
         ),
         .executableTarget(
             name: "zklock",
             dependencies: [
-                "Locking", "ProcessControl", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser,
+                "_ZooKeeperMutex", "_ZooKeeperProcessControl", "_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks",
+                .argumentParser,
                 .configuration, .logging,
             ],
             swiftSettings: settings
@@ -233,7 +235,8 @@ if !isPortable {
         .executableTarget(
             name: "fair-queue",
             dependencies: [
-                "Locking", "ProcessControl", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
+                "_ZooKeeperMutex", "_ZooKeeperProcessControl", "_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks",
+                "ZooKeeperTestKit",
                 "ZooKeeperFaultKit", .argumentParser, .logging, .subprocess,
             ],
             path: "examples/FairQueue",
@@ -241,14 +244,14 @@ if !isPortable {
         ),
         .executableTarget(
             name: "leader-election",
-            dependencies: ["ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser, .configuration],
+            dependencies: ["_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser, .configuration],
             path: "examples/LeaderElection",
             swiftSettings: settings
         ),
         // A worker process that the tests kill.
         .executableTarget(
             name: "test-worker",
-            dependencies: ["ProcessControl", "ZooKeeper", "ZooKeeperLocks", .logging],
+            dependencies: ["_ZooKeeperProcessControl", "ZooKeeper", "ZooKeeperLocks", .logging],
             path: "Tests/Programs/Worker",
             swiftSettings: settings),
         // The worker that represents this library in the interoperability tests.
@@ -259,10 +262,10 @@ if !isPortable {
             swiftSettings: settings),
         .testTarget(
             name: "SimulationTests",
-            dependencies: ["Locking", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit"],
+            dependencies: ["_ZooKeeperMutex", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit"],
             // Optimize even in debug builds, because a search visits hundreds of thousands of states.
             swiftSettings: settings + [.unsafeFlags(["-O"])]),
-        .testTarget(name: "ToolArgumentsTests", dependencies: ["ToolArguments"], swiftSettings: settings),
+        .testTarget(name: "ToolArgumentsTests", dependencies: ["_ZooKeeperToolArguments"], swiftSettings: settings),
         .testTarget(
             name: "ZooKeeperFaultKitTests",
             dependencies: [
@@ -272,19 +275,22 @@ if !isPortable {
             swiftSettings: settings),
         .testTarget(
             name: "FairQueueTests",
-            dependencies: ["fair-queue", "TestSupport", "ToolArguments", "ZooKeeperTestKit", .argumentParser],
+            dependencies: [
+                "fair-queue", "TestSupport", "_ZooKeeperToolArguments", "ZooKeeperTestKit", .argumentParser,
+            ],
             swiftSettings: settings
         ),
         .testTarget(
             name: "ZklockTests",
-            dependencies: ["zklock", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser],
+            dependencies: ["zklock", "_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser],
             swiftSettings: settings
         ),
         // Tests with real servers and real processes.
         .testTarget(
             name: "IntegrationTests",
             dependencies: [
-                "Locking", "ProcessControl", "TestSupport", "ZooKeeper", "ZooKeeperFaultKit", "ZooKeeperLocks",
+                "_ZooKeeperMutex", "_ZooKeeperProcessControl", "TestSupport", "ZooKeeper", "ZooKeeperFaultKit",
+                "ZooKeeperLocks",
                 "ZooKeeperTestKit", "fair-queue", "leader-election", "test-worker", "zklock", .logging, .subprocess,
                 .product("MetricsTestKit", of: "swift-metrics", with: "MetricsSupport"),
             ],
@@ -302,7 +308,8 @@ if !isPortable && includesSlowTests {
         .testTarget(
             name: "FaultTests",
             dependencies: [
-                "Locking", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit",
+                "_ZooKeeperMutex", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
+                "ZooKeeperFaultKit",
             ],
             swiftSettings: baseSettings
         ),

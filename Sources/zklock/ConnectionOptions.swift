@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
 import Logging
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// The connection and authentication options that all subcommands share.

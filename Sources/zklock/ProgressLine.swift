@@ -1,6 +1,6 @@
 import Glibc
-import Locking
-import ToolArguments
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// A progress indicator on standard error that appears once an operation has run for two seconds. It prints nothing if

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Glibc
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// The raw argument bytes and the signal mask that this process was started with.
 enum RawArguments {

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// How long zklock tries to delete its znodes before it exits, and what it reports if that fails.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Prints the log messages of the client and the C library for `--verbose`. Identical lines are printed at most once a

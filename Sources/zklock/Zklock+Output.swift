@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
-import Locking
-import ToolArguments
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

@@ -1,5 +1,5 @@
 import Testing
-import ToolArguments
+import _ZooKeeperToolArguments
 
 @testable import fair_queue
 

@@ -1,6 +1,6 @@
 import Foundation
 import Glibc
-import Locking
+import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeperFaultKit

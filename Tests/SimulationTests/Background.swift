@@ -1,7 +1,7 @@
 import Dispatch
 import FoundationEssentials
 import Glibc
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Runs long computations on dedicated threads.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// A task executor with a dedicated thread, for tasks that block or are CPU-bound for a long time.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// A weighted FIFO semaphore. A waiter that needs more permits than are free also blocks all waiters behind it.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import ToolArguments
+@testable import _ZooKeeperToolArguments
 
 struct DurationArgumentTests {
     @Test(

@@ -1,5 +1,5 @@
 import Testing
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// Display width, truncation and escaping of text that comes from other clients.
 @Suite struct TextColumnsTests {

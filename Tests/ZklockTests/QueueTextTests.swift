@@ -1,5 +1,5 @@
 import Testing
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 @testable import ZooKeeperLocks

@@ -1,6 +1,6 @@
 import Glibc
-import Locking
-import ProcessControl
+import _ZooKeeperMutex
+import _ZooKeeperProcessControl
 import ZooKeeper
 
 /// A signal that interrupted the run.

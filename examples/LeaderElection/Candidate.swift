@@ -1,6 +1,6 @@
 import ArgumentParser
 import Glibc
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

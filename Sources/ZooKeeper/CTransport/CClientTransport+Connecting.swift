@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Opens TCP connections as the ``ConnectionPolicy`` decides, and lends them to the C client.
 extension CClientTransport: PolicyDrivenTransport {

@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Drives the C client from the event loop.
 extension CClientTransport {

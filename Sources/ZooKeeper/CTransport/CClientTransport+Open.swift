@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 extension CClientTransport {
     /// The only address that the C client knows. Nothing is ever sent to it.

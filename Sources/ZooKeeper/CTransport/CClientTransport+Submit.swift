@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 extension CClientTransport {
     /// Passes a request to the C client on the calling thread. The response arrives through ``Session/complete(_:_:)``.

@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Support for the C client's multi-threaded build, which runs two threads for each session: one for I/O and one for
 /// callbacks.

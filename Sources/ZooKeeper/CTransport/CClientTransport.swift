@@ -1,6 +1,6 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
-import Locking
+import _ZooKeeperMutex
 
 /// The transport that uses ZooKeeper's C client. It owns one `zhandle_t`.
 ///

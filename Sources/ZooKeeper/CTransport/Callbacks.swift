@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// The functions that the C client calls. They copy its data into the transport's ``Inbox``.
 enum Callbacks {

@@ -1,5 +1,5 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
-import Locking
+import _ZooKeeperMutex
 
 /// The thread that serves every session in the process. It waits until a socket or a wakeup descriptor is ready, and
 /// then calls ``CClientTransport/processIO(_:_:)``.

@@ -1,5 +1,5 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
-import Locking
+import _ZooKeeperMutex
 
 /// Buffers the C client's events until the event loop can deliver them without holding a lock.
 ///

@@ -1,6 +1,6 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Forwards the C client's log lines. The C client emits them while its transport's lock is held, so they must not

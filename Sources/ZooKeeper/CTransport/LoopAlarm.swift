@@ -1,5 +1,5 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
-import Locking
+import _ZooKeeperMutex
 
 /// Makes the event loop call one transport, now or later. Any thread may use it.
 final class LoopAlarm: Sendable {

@@ -1,6 +1,6 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Tracks the request numbers (xids) that the C client assigns from a single sequence for the whole process.
 ///

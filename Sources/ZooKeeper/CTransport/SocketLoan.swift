@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Lends connected sockets to one C handle, in place of those that it would open; see ``SystemCalls``.
 ///

@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeperSupport
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Replacements for the functions with which the C client opens connections and starts threads.
 ///

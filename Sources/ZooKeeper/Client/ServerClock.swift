@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// An estimate of the ensemble's clock, which is the clock of the leader because the leader timestamps every write.
 ///

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 extension ZooKeeperClient {
     /// Returns the ACL and the `Stat` of a znode.

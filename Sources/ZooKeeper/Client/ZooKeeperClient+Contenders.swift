@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 extension ZooKeeperClient {
     /// Whether a recipe still has znodes in the current session, or has not confirmed their deletion.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Limits how many handshakes the process has in progress with each server.
 ///

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Runs the handshakes of one session on at most two threads.
 ///

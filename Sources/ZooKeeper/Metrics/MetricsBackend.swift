@@ -1,6 +1,6 @@
 #if MetricsSupport
 package import CoreMetrics
-import Locking
+import _ZooKeeperMutex
 
 /// A metrics factory and the gauges shared by all clients that report to it.
 ///

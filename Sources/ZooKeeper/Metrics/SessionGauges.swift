@@ -1,6 +1,6 @@
 #if MetricsSupport
 internal import CoreMetrics
-import Locking
+import _ZooKeeperMutex
 
 /// Samples the sessions of all clients that share a metrics backend, for as long as one of those clients is open.
 ///

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// The authentication state that all sessions of one client share, including its temporary ones.

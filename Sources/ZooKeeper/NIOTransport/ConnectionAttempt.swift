@@ -1,5 +1,5 @@
 #if NIOTransport
-import Locking
+import _ZooKeeperMutex
 import NIOCore
 
 /// Opens one connection, and computes its SASL tokens. Use it only on the event loop.

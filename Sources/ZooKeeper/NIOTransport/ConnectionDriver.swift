@@ -1,5 +1,5 @@
 #if NIOTransport
-import Locking
+import _ZooKeeperMutex
 import NIOCore
 
 /// Performs the I/O of one ``NIOTransport``: it opens connections as the ``ConnectionPolicy`` decides, moves bytes to and

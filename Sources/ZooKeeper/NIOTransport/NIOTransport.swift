@@ -1,5 +1,5 @@
 #if NIOTransport
-import Locking
+import _ZooKeeperMutex
 import NIOCore
 
 /// The transport that speaks ZooKeeper's protocol itself, over SwiftNIO.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 #if canImport(Glibc)
 import Glibc

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// The DNS lookups of one client. Each name is resolved on its own thread, so a slow lookup does not delay the others.

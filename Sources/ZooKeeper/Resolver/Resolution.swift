@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// One attempt to resolve a list of servers. It is usable as soon as any server has an address.
 final class Resolution: Sendable {

@@ -1,6 +1,6 @@
 #if canImport(Glibc)
 internal import CZooKeeperSupport
-import Locking
+import _ZooKeeperMutex
 
 /// The functions of a security library, which is loaded on first use and never unloaded.
 ///

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Rate-limits log lines by allowing an initial burst and then one line every ten seconds. While a server is down, the

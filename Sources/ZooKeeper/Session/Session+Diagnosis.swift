@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Determines the real cause of failures whose error code alone would be misleading.
 extension Session {

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// How close a session is to its limits at one moment.
 struct SessionHealth: Hashable, Sendable {

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 extension Session {
     /// Validates `request` and sends it.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// How far the shutdown of a client has progressed.
 package enum ShutdownStage: Comparable, Sendable {

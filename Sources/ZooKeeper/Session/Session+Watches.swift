@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Manages a session's watch subscriptions and delivers watch events to the subscribers.
 extension Session {

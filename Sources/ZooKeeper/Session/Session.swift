@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 package import Logging
 
 /// One ZooKeeper session, with its pending requests, its watches and its connection state.

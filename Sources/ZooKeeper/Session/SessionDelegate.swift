@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// The lock engine's state for one session. This protocol is all that the session knows about it.
 package protocol SessionDelegate: AnyObject, Sendable {

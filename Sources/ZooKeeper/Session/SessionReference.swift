@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Refers to a session until its transport has been closed. Timers and handlers use it instead of a weak reference.
 ///

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// State that dependent modules keep for an object. There is one value of each type, so users cannot replace each
 /// other's values.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// A value that is set once, and that any number of tasks can wait for.
 package final class Promise<Value: Sendable>: Sendable {

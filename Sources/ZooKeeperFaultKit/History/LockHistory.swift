@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 public import ZooKeeper
 public import ZooKeeperLocks
 

@@ -1,7 +1,7 @@
 import ZooKeeper
 
 #if DistributedTracingSupport
-import Locking
+import _ZooKeeperMutex
 internal import Tracing
 #endif
 

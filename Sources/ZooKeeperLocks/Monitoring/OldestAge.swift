@@ -1,5 +1,5 @@
 #if MetricsSupport
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 internal import CoreMetrics

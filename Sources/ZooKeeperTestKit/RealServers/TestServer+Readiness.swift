@@ -1,5 +1,5 @@
 #if Tools && canImport(Glibc)
-import Locking
+import _ZooKeeperMutex
 
 extension TestServer {
     /// Sends a ZooKeeper four-letter command, such as `srvr`, `mntr`, `wchs`, `dump` or `cons`, and returns the

@@ -1,5 +1,5 @@
 #if Tools && canImport(Glibc)
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// A real ZooKeeper server for tests, run as a child process with its own directory.

@@ -1,5 +1,5 @@
-import Locking
-import ToolArguments
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// The measured request rate, and the number of clients that would saturate it.

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// The latency samples for one operation measured by `zklock bench`.

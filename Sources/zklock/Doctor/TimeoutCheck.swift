@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// Checks session timeouts against the servers' tick. With fewer than four ticks, a lease can outlive its session.

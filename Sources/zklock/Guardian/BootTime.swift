@@ -1,4 +1,4 @@
-import ProcessControl
+import _ZooKeeperProcessControl
 import ZooKeeper
 
 /// Timestamps that two processes on the same machine can exchange, in nanoseconds of `CLOCK_BOOTTIME`, which keeps

@@ -1,5 +1,5 @@
 import Glibc
-import ProcessControl
+import _ZooKeeperProcessControl
 import ZooKeeper
 
 /// Starts a program in a new process group. The program inherits this process's file descriptors.

@@ -1,5 +1,5 @@
 import Glibc
-import ProcessControl
+import _ZooKeeperProcessControl
 import ZooKeeper
 
 /// The supervisor process between zklock and the command. It starts the command and ensures that the command's

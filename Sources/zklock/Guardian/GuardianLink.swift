@@ -1,6 +1,6 @@
 import Glibc
-import Locking
-import ProcessControl
+import _ZooKeeperMutex
+import _ZooKeeperProcessControl
 import ZooKeeper
 import ZooKeeperLocks
 

@@ -1,6 +1,6 @@
 import Glibc
-import ProcessControl
-import ToolArguments
+import _ZooKeeperProcessControl
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// Detects, from within the guardian, that no more processes or threads can be created. zklock cannot report this

@@ -1,5 +1,5 @@
 import Glibc
-import ProcessControl
+import _ZooKeeperProcessControl
 
 /// A helper process in the command's process group that reports Ctrl-C and Ctrl-\ to zklock.
 ///

@@ -1,6 +1,6 @@
 import ArgumentParser
 import FoundationEssentials
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

@@ -1,5 +1,5 @@
 import FoundationEssentials
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

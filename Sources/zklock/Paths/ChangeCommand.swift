@@ -1,5 +1,5 @@
 import ArgumentParser
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Locking
-import ToolArguments
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

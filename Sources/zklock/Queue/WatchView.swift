@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

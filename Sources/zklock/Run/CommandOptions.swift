@@ -1,7 +1,7 @@
 public import ArgumentParser
 import Glibc
 import Logging
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 public import ZooKeeperLocks
 

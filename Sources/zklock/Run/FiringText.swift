@@ -1,6 +1,6 @@
 import FoundationEssentials
 import Glibc
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeperLocks
 
 /// The messages of `--once-per`. cron sends mail only if there is output, so each one says what happened and what to do.

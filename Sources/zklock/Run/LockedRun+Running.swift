@@ -1,5 +1,5 @@
 import Glibc
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 

@@ -1,4 +1,4 @@
-import ProcessControl
+import _ZooKeeperProcessControl
 import Glibc
 import ZooKeeper
 import ZooKeeperLocks

@@ -1,7 +1,7 @@
 import Glibc
-import Locking
+import _ZooKeeperMutex
 import Logging
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeper
 
 /// Writes to standard error without blocking the caller. A direct write would block if the terminal is stopped (Ctrl-S)

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Glibc
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeperLocks
 
 /// The value of `--once-per`.

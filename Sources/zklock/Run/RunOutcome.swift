@@ -1,4 +1,4 @@
-import ProcessControl
+import _ZooKeeperProcessControl
 import Glibc
 
 /// How zklock terminates after a run.

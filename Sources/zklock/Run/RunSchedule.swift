@@ -1,6 +1,6 @@
 import ArgumentParser
 import FoundationEssentials
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeperLocks
 
 /// The periods of a job. Times are milliseconds since 1970.

@@ -1,7 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import Glibc
-import ToolArguments
+import _ZooKeeperToolArguments
 import ZooKeeperLocks
 
 /// The C library's time zones, which are the ones that cron uses. Foundation's would add ICU to the executable.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper

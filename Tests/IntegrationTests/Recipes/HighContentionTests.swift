@@ -1,5 +1,5 @@
 import Glibc
-import Locking
+import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper

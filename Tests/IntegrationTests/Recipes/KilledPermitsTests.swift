@@ -1,6 +1,6 @@
 import FoundationEssentials
 import Glibc
-import ProcessControl
+import _ZooKeeperProcessControl
 import Subprocess
 import TestSupport
 import Testing

@@ -1,5 +1,5 @@
 import FoundationEssentials
-import Locking
+import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper

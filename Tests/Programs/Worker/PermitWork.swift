@@ -1,5 +1,5 @@
 import Glibc
-import ProcessControl
+import _ZooKeeperProcessControl
 import ZooKeeper
 import ZooKeeperLocks
 

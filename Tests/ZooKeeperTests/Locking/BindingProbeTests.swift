@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import Locking
+@testable import _ZooKeeperMutex
 
 @Suite(.lightweight) struct BindingProbeTests {
     @Test func thisRuntimeRevealsChildTasks() {

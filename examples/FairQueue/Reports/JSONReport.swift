@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// Writes one JSON object per line to standard output, and nothing else.
 ///

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// Draws the queue in the terminal and redraws it in place.
 struct LiveReport: Report {

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// Prints one line per event, for output to files and pipes.
 struct PlainReport: Report {

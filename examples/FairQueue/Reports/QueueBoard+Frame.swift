@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 extension QueueBoard {
     /// Returns all lines of the live view.

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 extension QueueBoard {
     /// Describes the injected fault and its outcome.

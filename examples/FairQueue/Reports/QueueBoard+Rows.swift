@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 extension QueueBoard {
     /// Returns one row per worker in queue order, up to `limit` rows.

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// Displays the progress and result of a run.
 protocol Report: Sendable {

@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// The human-readable summary of a run.
 enum SummaryTable {

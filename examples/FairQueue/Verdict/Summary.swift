@@ -1,4 +1,4 @@
-import ToolArguments
+import _ZooKeeperToolArguments
 
 /// The result of a run.
 struct Summary: Equatable, Sendable {

@@ -1,6 +1,6 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Adds TLS and SASL to the connections of one C handle, which supports neither.
 ///

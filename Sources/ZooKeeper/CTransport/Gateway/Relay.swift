@@ -1,6 +1,6 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Copies bytes between the C client's socket and an open connection to a server, on the event loop.
 ///

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Handles servers that reject every session because of their settings, such as required authentication.
 extension SessionKeeper {

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Recreates the parent znodes of the chroot if they are missing, for example because the servers lost their data or

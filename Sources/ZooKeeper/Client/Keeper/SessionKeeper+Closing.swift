@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Handles a client's first connection and its shutdown.
 extension SessionKeeper {

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Replaces a session that has ended with a new one.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Probes other servers and leaves a stalled one, as the ``FailoverPolicy`` decides. All decisions are made on the timer
 /// thread.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Explains, in the log and in errors, why the client has no connection.

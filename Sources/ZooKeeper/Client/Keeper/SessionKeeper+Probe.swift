@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Uses a second session, the probe, to detect that the servers are rejecting the client's session permanently.

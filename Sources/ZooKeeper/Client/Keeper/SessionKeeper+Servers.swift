@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Handles changes to the ensemble's members and their addresses during a session.

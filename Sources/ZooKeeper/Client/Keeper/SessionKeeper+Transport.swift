@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 extension SessionKeeper {
     /// Creates a transport to real servers that uses this client's chroot, security settings and log.

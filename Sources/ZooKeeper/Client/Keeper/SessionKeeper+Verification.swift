@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Verifies a new session, which counts as connected only after a server has responded to one of its requests.

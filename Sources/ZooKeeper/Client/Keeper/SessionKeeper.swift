@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// Manages a client's sessions. It opens the first session, replaces any session that ends, and publishes the client's

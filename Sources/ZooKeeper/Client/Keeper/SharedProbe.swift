@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// The temporary session of a failover. Clients of one process share it while they wait for the same server, because a
 /// TLS handshake for each of them could overload the servers in a pause that their leases would otherwise survive.

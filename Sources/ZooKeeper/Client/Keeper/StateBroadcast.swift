@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Publishes the state of a client to any number of subscribers. No state is published after `closed`.
 final class StateBroadcast: Sendable {

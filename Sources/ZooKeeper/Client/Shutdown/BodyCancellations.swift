@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Cancels the tasks of a client's bodies, on threads that the client does not depend on.
 ///

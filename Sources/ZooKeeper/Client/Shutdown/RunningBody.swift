@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// The closure that a holder runs while it holds a lock, leadership, permits or a batch.
 ///

@@ -1,5 +1,5 @@
 #if NIOTransport
-import Locking
+import _ZooKeeperMutex
 import NIOCore
 import NIOSSL
 import X509

@@ -1,5 +1,5 @@
 #if PORTABLE || !canImport(Glibc)
-import Locking
+import _ZooKeeperMutex
 
 /// Blocks one thread until a deadline, which any thread can change during the wait.
 ///

@@ -1,6 +1,6 @@
 #if canImport(Glibc)
 internal import CZooKeeperSupport
-import Locking
+import _ZooKeeperMutex
 
 /// MIT's Kerberos library. Cyrus SASL's plug-in for it can choose neither the credential cache nor the server's
 /// principal, so the gateway calls it directly.

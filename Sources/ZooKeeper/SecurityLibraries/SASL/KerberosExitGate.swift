@@ -1,6 +1,6 @@
 #if canImport(Glibc)
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// Keeps threads out of the Kerberos library while the process exits.
 ///

@@ -1,5 +1,5 @@
 #if canImport(Glibc)
-import Locking
+import _ZooKeeperMutex
 
 /// The Kerberos identity of a client, which all of its sessions share.
 ///

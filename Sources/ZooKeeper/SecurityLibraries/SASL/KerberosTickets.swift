@@ -1,5 +1,5 @@
 #if canImport(Glibc)
-import Locking
+import _ZooKeeperMutex
 import Logging
 
 /// One principal's tickets for the servers of one client, which are obtained and renewed in the background.

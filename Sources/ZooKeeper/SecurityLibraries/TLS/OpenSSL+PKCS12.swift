@@ -1,6 +1,6 @@
 #if canImport(Glibc)
 internal import CZooKeeperSupport
-import Locking
+import _ZooKeeperMutex
 
 extension OpenSSL {
     /// A library context that also has the algorithms with which Java encrypted PKCS #12 stores until 2021. It is

@@ -1,7 +1,7 @@
 #if canImport(Glibc)
 internal import CZooKeeperSupport
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 typealias OpenSSL = FunctionTable<czk_openssl>
 

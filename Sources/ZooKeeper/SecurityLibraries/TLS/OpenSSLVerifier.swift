@@ -1,6 +1,6 @@
 #if canImport(Glibc)
 internal import CZooKeeperSupport
-import Locking
+import _ZooKeeperMutex
 
 /// Lets OpenSSL decide whether to trust a server whose handshake another library performs.
 struct OpenSSLVerifier: Sendable {

@@ -1,6 +1,6 @@
 #if canImport(Glibc)
 internal import CZooKeeperSupport
-import Locking
+import _ZooKeeperMutex
 
 /// Creates TLS connections with one client's settings. It reads the files for each connection, and decodes them again
 /// only if they have changed.

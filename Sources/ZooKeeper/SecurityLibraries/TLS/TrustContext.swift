@@ -1,7 +1,7 @@
 #if canImport(Glibc)
 internal import CZooKeeperSupport
 import Glibc
-import Locking
+import _ZooKeeperMutex
 
 /// An OpenSSL context with the authorities that may sign the servers' certificates.
 ///

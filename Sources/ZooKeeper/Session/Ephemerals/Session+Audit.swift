@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Corrects the ``EphemeralLedger`` when the session is out of room.
 ///

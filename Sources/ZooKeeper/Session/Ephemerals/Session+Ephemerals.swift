@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Limits the total length of the session's ephemeral paths.
 ///

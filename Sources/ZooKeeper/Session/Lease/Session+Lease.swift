@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Renews the session's lease by sending requests often enough for ``LeaseClock`` to extend it, and notifies holders
 /// when the lease ends.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Sends a session's writes as its ``GroupCommit`` decides, and passes each result to the write's handler.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// A queue that was too busy for a call that does not wait. It may still be free for a call with another claim.

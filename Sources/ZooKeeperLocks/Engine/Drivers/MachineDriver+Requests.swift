@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// The requests with which every driver enters its queues and verifies its znodes. ``QueueAccess`` makes the choices.

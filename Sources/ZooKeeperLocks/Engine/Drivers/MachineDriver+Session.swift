@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Enters the queue once in each session, and forwards session events to the machine.

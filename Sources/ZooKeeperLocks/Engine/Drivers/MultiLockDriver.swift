@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Drives the ``MultiLockMachine`` of a contender that waits in several queues at the same time.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Sends the machine's requests to the server and posts the responses. ``QueueMachine/QueueRequest`` defines each

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// The requests with which a semaphore's contender wakes the waiters behind it.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Reports when a body that awaits the current task loses its lease or batch.

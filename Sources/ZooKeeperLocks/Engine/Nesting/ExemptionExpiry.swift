@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Ends the ``ShutdownExemption`` of a wait in an unstructured task once the bodies that sponsor it have ended. No

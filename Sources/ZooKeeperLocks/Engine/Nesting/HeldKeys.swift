@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// The keys held by one ``StripedLock`` body. Nested calls for other keys in the same stripes join the body's lease.

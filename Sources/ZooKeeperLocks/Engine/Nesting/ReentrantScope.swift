@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// The running `withLock` body of a reentrant lock. A nested `withLock` call on the same lock can join it. Read-write

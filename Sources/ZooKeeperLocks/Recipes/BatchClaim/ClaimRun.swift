@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Claims items in one session by sending the requests that ``ClaimRound`` and each ``ItemClaim`` choose. Requests that

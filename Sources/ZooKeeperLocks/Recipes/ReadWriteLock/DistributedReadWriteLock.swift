@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 public import ZooKeeper
 
 /// A fair read-write lock that works across processes and machines. It can be held by many readers or by one writer.

@@ -1,6 +1,6 @@
 #if MetricsSupport
 internal import CoreMetrics
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// The gauges of all jobs that report to one backend. A gauge exists only while it has a value, because a backend would

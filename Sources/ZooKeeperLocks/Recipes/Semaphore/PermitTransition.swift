@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Acquires permits during a rolling update, alongside clients that know only the previous number of permits.

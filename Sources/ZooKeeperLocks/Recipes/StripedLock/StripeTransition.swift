@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Tracks which of two layouts the path was last known to store. An attempt that uses the wrong layout fails with an
 /// error that reports the correct one.

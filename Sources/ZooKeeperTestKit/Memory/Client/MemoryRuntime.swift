@@ -1,5 +1,5 @@
 import Dispatch
-import Locking
+import _ZooKeeperMutex
 internal import ZooKeeper
 
 /// Runs an in-memory ensemble in real time, one step at a time, on a dedicated serial queue.

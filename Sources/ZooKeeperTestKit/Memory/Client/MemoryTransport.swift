@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 internal import ZooKeeper
 
 /// A transport that sends one session's requests to an in-memory ensemble.

@@ -1,6 +1,6 @@
 #if Tools && canImport(Glibc)
 import Glibc
-import Locking
+import _ZooKeeperMutex
 import Subprocess
 import ZooKeeper
 

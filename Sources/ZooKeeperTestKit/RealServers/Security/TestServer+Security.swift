@@ -1,5 +1,5 @@
 #if Tools && canImport(Glibc)
-import Locking
+import _ZooKeeperMutex
 public import ZooKeeper
 
 extension TestServer {

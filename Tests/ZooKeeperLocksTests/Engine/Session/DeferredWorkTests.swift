@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import Testing
 
 @testable import ZooKeeper

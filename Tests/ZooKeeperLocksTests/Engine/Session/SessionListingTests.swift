@@ -1,5 +1,5 @@
 import Dispatch
-import Locking
+import _ZooKeeperMutex
 import Logging
 import TestSupport
 import Testing

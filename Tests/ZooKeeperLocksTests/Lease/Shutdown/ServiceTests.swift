@@ -1,5 +1,5 @@
 #if ServiceLifecycleSupport
-import Locking
+import _ZooKeeperMutex
 import Logging
 import ServiceLifecycle
 import ServiceLifecycleTestKit

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// The extra steps for the queues of a keyed lock, whose paths exist only while they are in use.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Keeps the paths of a multi-lock from being deleted until the contender has entered their queues.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Runs work that is not urgent and is usually cancelled before it is due.

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Tracks the queues that only this session has used recently; see ``UncontendedFastPath``.

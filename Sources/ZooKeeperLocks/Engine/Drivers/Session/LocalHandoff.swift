@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Lets contenders that share a session notify each other of a change to a znode before the servers report it.
 ///

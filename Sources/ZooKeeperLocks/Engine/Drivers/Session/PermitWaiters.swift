@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// Passes each listing of a semaphore to the session's waiters near the front, which then need none of their own.
 final class PermitWaiters: Sendable {

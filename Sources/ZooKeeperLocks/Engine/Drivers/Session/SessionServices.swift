@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 package import ZooKeeper
 
 /// The lock engine's state for one session, which all of its contenders share.

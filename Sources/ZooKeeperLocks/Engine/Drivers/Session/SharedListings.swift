@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// The child names from one `getChildren` response, shared by all callers that receive that response.

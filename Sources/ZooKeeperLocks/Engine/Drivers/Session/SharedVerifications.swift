@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Lets the contenders of a session share the quorum writes that extend its lease.

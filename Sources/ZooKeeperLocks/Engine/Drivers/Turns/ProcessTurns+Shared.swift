@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Shares one contender among all locks of a client that have the same path and would create and manage their znode in

@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Drives the ``TurnMachine`` for one client and path, whose contender is shared by the tasks of this process.

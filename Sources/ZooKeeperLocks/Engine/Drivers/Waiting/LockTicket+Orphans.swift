@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// Keeps a call from waiting behind a znode that its own client failed to delete.

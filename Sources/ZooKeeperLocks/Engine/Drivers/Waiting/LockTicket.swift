@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// A lock call's request to enter its queues. It waits for a session and for admission, and again if that session expires.

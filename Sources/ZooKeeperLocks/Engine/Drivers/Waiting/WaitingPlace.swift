@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 import ZooKeeper
 
 /// One of the places that a client's `maximumWaitingCalls` allows.

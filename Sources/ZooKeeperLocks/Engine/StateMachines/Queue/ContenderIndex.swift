@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 
 /// An index of the contenders in one listing by UUID, shared by all users of that listing.
 ///

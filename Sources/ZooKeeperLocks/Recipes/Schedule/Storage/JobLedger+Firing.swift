@@ -1,4 +1,4 @@
-import Locking
+import _ZooKeeperMutex
 package import ZooKeeper
 
 #if canImport(FoundationEssentials)

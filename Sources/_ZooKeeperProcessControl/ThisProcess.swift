@@ -1,4 +1,4 @@
-internal import CProcess
+internal import _ZooKeeperCProcess
 import Glibc
 
 /// Process-related system calls that Swift cannot make directly, because they are variadic or are declared only under
