@@ -1,5 +1,8 @@
 extension DistributedLock: Lockable {
-    /// Waits until the lock is acquired.
+    /// Acquires the lock for code that accepts any ``Lockable``; in other code, use `acquire`.
+    ///
+    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {
         try await newLease(timeout: timeout, file: #fileID, line: #line)
@@ -15,7 +18,10 @@ extension DistributedLock: Lockable {
 }
 
 extension DistributedReadWriteLock.Side: Lockable {
-    /// Waits until this side of the lock is acquired.
+    /// Acquires this side of the lock for code that accepts any ``Lockable``; in other code, use `acquire`.
+    ///
+    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {
         try await newLease(timeout: timeout, file: #fileID, line: #line)
@@ -31,7 +37,10 @@ extension DistributedReadWriteLock.Side: Lockable {
 }
 
 extension DistributedSemaphore: Lockable {
-    /// Waits until one permit is acquired.
+    /// Acquires one permit for code that accepts any ``Lockable``; in other code, use `acquire`.
+    ///
+    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {
         try await newLease(timeout: timeout, file: #fileID, line: #line)
@@ -47,7 +56,10 @@ extension DistributedSemaphore: Lockable {
 }
 
 extension MultiLock: Lockable {
-    /// Waits until all of the locks are acquired.
+    /// Acquires all of the locks for code that accepts any ``Lockable``; in other code, use `acquire`.
+    ///
+    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {
         try await newLease(timeout: timeout, file: #fileID, line: #line)
