@@ -42,7 +42,8 @@ final class SocketLoan: Sendable {
 
     /// Returns the offered socket to the C client, or -1, which makes it fail all of its pending requests.
     func borrow(for inbox: Inbox) -> Int32 {
-        // See `CClientTransport.servers`.
+        // Fail the multi-threaded build's first attempt, or it would pause between later attempts to connect.
+        // `CClientTransport.servers` explains why.
         let isFirst = hasBorrowed.withLock { hasBorrowed in
             defer { hasBorrowed = true }
             return !hasBorrowed

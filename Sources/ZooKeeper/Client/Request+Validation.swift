@@ -50,8 +50,8 @@ extension Request {
         return nil
     }
 
-    /// Returns the size of an operation, and whether only that size could make it invalid. This takes an index, because
-    /// passing the element would copy it.
+    /// Returns the size of an operation in bytes. If `isOrdinary` is true, its path, mode and ACL are valid, so the
+    /// caller needs to check only the size. This method takes an index, because passing the element would copy it.
     private static func measure(_ operations: [Transaction.Operation], at index: Int) -> (size: Int, isOrdinary: Bool) {
         switch operations[index] {
         case .create(let path, let data, let mode, let acl):

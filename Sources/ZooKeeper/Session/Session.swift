@@ -209,12 +209,12 @@ package final class Session: Sendable {
     // MARK: Ending the session
 
     /// Ends the session on the client side. Every pending request and watch fails exactly once with `code` before this
-    /// method returns. The C handle is closed on a separate thread, which takes up to six seconds; await ``closed`` to
+    /// method returns. The transport is closed on a separate thread, which takes up to six seconds; await ``closed`` to
     /// wait for it.
     ///
     /// The servers delete the ephemeral znodes immediately only if they receive the close request, and a lost
     /// connection is often restored quickly. If the session is closed while disconnected, it therefore waits up to one
-    /// second for a new connection before it closes the handle.
+    /// second for a new connection before it closes the transport.
     package func end(_ code: ZooKeeperError.Code) {
         _ = end(code) { _ in true }
     }

@@ -54,7 +54,7 @@ extension WatchTable {
         var target: Target
         /// The hash of `target`, cached because computing it costs more than the rest of a table operation.
         let hash: Int
-        /// Whether the watch is registered in the C client, meaning that a response has set it and it has not fired
+        /// Whether the watch is registered in the transport, meaning that a response has set it and it has not fired
         /// since.
         var isSet = false
         /// The number of the connection on which the watch was set.

@@ -2,7 +2,8 @@
 ///
 /// The C client re-registers all watches in a single packet. If that packet exceeds the server's limit (1 MB by
 /// default), the server drops the connection, and the client reconnects and fails indefinitely. This table therefore
-/// counts the bytes and rejects a watch that would exceed the limit, before it can cause that failure.
+/// counts the bytes and rejects a watch that would exceed the limit, before it can cause that failure. The SwiftNIO
+/// transport sends several packets, but is subject to the same limit.
 ///
 /// A path appears at most once in each of the packet's lists. All of its subscribers share one watch, and a watch with
 /// no subscribers is kept for reuse, so repeatedly subscribing to the same znode does not grow the packet. Unused
@@ -48,7 +49,7 @@ struct WatchTable {
         self.prefixLength = prefixLength
     }
 
-    /// The number of watches that are registered in the C client or whose registration is pending.
+    /// The number of watches that are registered in the transport or whose registration is pending.
     var count: Int { entries.count }
 
     /// The part of ``bytes`` that cannot be freed by dropping unused watches.
@@ -119,7 +120,7 @@ struct WatchTable {
         return (WatchID(key: key, subscriber: number), .needsRequest)
     }
 
-    /// Records the response to the request that carried the watch. The response determines whether the C client
+    /// Records the response to the request that carried the watch. The response determines whether the transport
     /// registers the watch: for a missing znode, `exists` registers one but `get` does not.
     ///
     /// - Returns: The handlers of the other subscribers that are waiting for the same response.
@@ -157,7 +158,7 @@ struct WatchTable {
         return following.map(\.onResponse)
     }
 
-    /// Removes a subscriber. The watch may remain registered in the C client.
+    /// Removes a subscriber. The watch may remain registered in the transport.
     mutating func unsubscribe(_ id: WatchID) {
         change(id.key) { entry in
             entry.change(id.subscriber) { subscriber in
@@ -177,7 +178,7 @@ struct WatchTable {
         return unused
     }
 
-    /// Removes watches that are no longer registered in the C client.
+    /// Removes watches that are no longer registered in the transport.
     mutating func remove(_ watches: [RegisteredWatch]) {
         for watch in watches {
             change(watch.id.key) { $0.isSet = false }
@@ -215,7 +216,7 @@ struct WatchTable {
         return result
     }
 
-    /// Records that the connection was lost or re-established. On a new connection, the C client re-registers its
+    /// Records that the connection was lost or re-established. On a new connection, the transport re-registers its
     /// watches, and the server reports the changes that were missed, in no particular order.
     mutating func connectionChanged() { connection &+= 1 }
 

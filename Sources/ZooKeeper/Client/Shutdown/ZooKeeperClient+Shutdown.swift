@@ -89,7 +89,10 @@ extension ZooKeeperClient {
         RunningBody.enclosing.contains { $0.awaitsCurrentTask && $0.body.belongs(to: self) }
     }
 
-    /// Runs `wait`. If it is cancelled, returns this client's bodies that started or cancelled the calling task.
+    /// Runs `wait`, and returns this client's lock bodies that may be awaiting the calling task.
+    ///
+    /// A body that started or cancelled this task may now be waiting for it to end, so waiting for that body could
+    /// deadlock. The result is empty unless the task has been cancelled.
     private func bodiesThatMayAwait(_ wait: () async -> Void) async -> [RunningBody] {
         let cancellers = Promise<[RunningBody.Enclosing]>()
         await withTaskCancellationHandler {

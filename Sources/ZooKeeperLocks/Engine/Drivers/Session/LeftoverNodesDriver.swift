@@ -26,7 +26,7 @@ extension Session {
     func reportOrphan(_ node: NodePath, isNameKnown: Bool, _ failure: RequestFailure) {
         countOrphan(node, isNameKnown: isNameKnown)
         logger.report(
-            .error, "could not delete a contender's znode; it remains until the session ends",
+            .error, "could not delete a contender's znode; it may remain until the session ends",
             metadata: [
                 "zookeeper.lock.path": "\(node.parent ?? .root)", "zookeeper.lock.node": "\(node.name)",
                 "zookeeper.lock.error": "\(failure.code)",
