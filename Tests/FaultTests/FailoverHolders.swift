@@ -59,7 +59,7 @@ struct FailoverHolders {
             .logging(to: log)
         let transports = ZooKeeperClient.TransportKind.built
         configuration.transport = transports[number % transports.count]
-        let client = try ZooKeeperClient(configuration, makeTransport: nil, lookUp: names.resolve)
+        let client = try ZooKeeperClient(configuration, environment: .init(resolve: names.resolve))
         clients.append(client)
         leases.append(try await client.lock("/lock-\(number)").acquire())
     }

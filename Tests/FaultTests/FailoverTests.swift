@@ -208,7 +208,7 @@ extension FaultTests {
                     try await Task.sleep(for: .seconds(pause))
                     for member in ensemble.members { try member.resume() }
                     for _ in 0..<2 { try await holders.waitForRenewal() }
-                    let probes = holders.clients.map { $0.keeper.failover.withLock { $0.probeCount } }
+                    let probes = holders.clients.map { $0.keeper.failover.closedProbeCount }
                     print("\(count) clients opened \(probes.reduce(0, +)) probes during a pause of \(pause) s")
                     #expect(probes.max() == 1)
                     #expect(holders.clients.allSatisfy { $0.keeper.currentSession?.epoch == 1 })

@@ -17,4 +17,11 @@ import Testing
         }
         #expect(!bound.lexicographicallyPrecedes(version), "\(package) needs \(version) for \(api)")
     }
+
+    /// Target names must be unique in an application's whole package graph.
+    @Test func modulesAreNamedAfterThePackage() throws {
+        let root = #filePath.split(separator: "/").dropLast(3).joined(separator: "/")
+        let entries = try FileManager.default.contentsOfDirectory(atPath: "/\(root)/Sources")
+        #expect(entries.filter { !$0.contains("ZooKeeper") && !$0.contains(".") } == ["zklock"])
+    }
 }

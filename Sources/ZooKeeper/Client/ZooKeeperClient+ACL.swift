@@ -33,11 +33,11 @@ extension ZooKeeperClient {
     ///   reject the credential. This ends the session, and the client opens a new one without the credential.
     public func authenticate(_ credential: Credential) async throws(ZooKeeperError) {
         // Skip duplicates, because the C client stores every credential and resends all of them on each reconnect.
-        if state != .closed, keeper.core.withLock({ $0.accepted.contains(credential) }) { return }
+        if state != .closed, keeper.withCredentials({ $0.accepted.contains(credential) }) { return }
         let request = Request.authenticate(credential)
-        if let error = request.validationError(prefixLength: keeper.prefixLength) { throw error }
-        keeper.offer(credential)
-        defer { keeper.withdraw(credential) }
+        if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
+        keeper.withCredentials { $0.offer(credential) }
+        defer { keeper.withCredentials { $0.withdraw(credential) } }
         try await perform(request.operation, request.path, mayRepeat: false) {
             session, deadline -> Result<Void, RequestFailure> in
             let result = await session.perform(request, deadline: deadline)
@@ -46,7 +46,21 @@ extension ZooKeeperClient {
             if case .failure(let failure) = result, failure.code.requiresAuthentication {
                 return .failure(RequestFailure(failure.code, wasNeverSent: true))
             }
-            return result.flatMap { _ in keeper.remember(credential, acceptedIn: session) }
+            return result.flatMap { _ in remember(credential, acceptedIn: session) }
+        }
+    }
+
+    /// Records a credential that `session` accepted, so that all later sessions present it.
+    ///
+    /// Fails if the session has ended, because the next session may already be open and the credential must still be
+    /// sent on it.
+    private func remember(_ credential: Credential, acceptedIn session: Session) -> Result<Void, RequestFailure> {
+        keeper.withCredentials { credentials in
+            if case .ended(let code) = session.connectionStatus {
+                return .failure(RequestFailure(code, wasNeverSent: true))
+            }
+            credentials.accept(credential)
+            return .success(())
         }
     }
 

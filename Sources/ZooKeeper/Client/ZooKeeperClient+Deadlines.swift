@@ -35,7 +35,7 @@ extension ZooKeeperClient {
         transaction.set(node, data: [])
         transaction.delete(node)
         let request = Request.commit(transaction.operations)
-        if let error = request.validationError(prefixLength: keeper.prefixLength) { throw error }
+        if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
         let (reply, begin) = try await perform(request.operation, parent, mayRepeat: true) {
             session, deadline in
             let begin = ContinuousClock.now

@@ -38,14 +38,14 @@ extension ZooKeeperClient {
     public func ensureExists(
         _ path: NodePath, mode: CreateMode = .container, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
-        let request = Request.ensuring(path, data: [], mode: mode, acl: acl, mayCreateChroot: keeper.mayCreateChroot)
+        let request = Request.ensuring(path, data: [], mode: mode, acl: acl, mayCreateChroot: keeper.chroot.mayCreate)
         do throws(ZooKeeperError) {
             _ = try await perform(request, mayRepeat: !mode.isSequential)
         } catch  where error.code == .nodeExists {
             return
         } catch  where error.code == .noNode {
             guard let parent = path.parent else {
-                if let failure = await keeper.createChrootParents(by: .now + configuration.requestTimeout) {
+                if let failure = await keeper.chroot.createParents(by: .now + configuration.requestTimeout) {
                     throw failure.error(operation: "create", path: path)
                 }
                 return try await ensureExists(path, mode: mode, acl: acl)
@@ -152,7 +152,7 @@ extension ZooKeeperClient {
     ///
     /// - Parameter mayRepeat: Whether the request is safe to send twice, or `nil` to use the default for its type.
     func perform(_ request: Request, mayRepeat: Bool? = nil) async throws(ZooKeeperError) -> Reply {
-        if let error = request.validationError(prefixLength: keeper.prefixLength) { throw error }
+        if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
         let mayRepeat = mayRepeat ?? request.isSafeToRetry
         return try await perform(request.operation, request.path, mayRepeat: mayRepeat) {
             session, deadline in
@@ -189,7 +189,7 @@ extension ZooKeeperClient {
                 continue
             case .failure(let failure):
                 var error = failure.error(operation: operation, path: path)
-                if failure.code == .requestTimedOut { error.causeOfTimeout = keeper.obstacle?.code }
+                if failure.code == .requestTimedOut { error.causeOfTimeout = keeper.outages.obstacle?.code }
                 throw error
             }
         }

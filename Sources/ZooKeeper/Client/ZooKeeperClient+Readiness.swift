@@ -27,7 +27,8 @@ extension ZooKeeperClient {
             // failure only after a quorum has committed it. A check that an ACL denies is therefore a quorum write too.
             if error.code == .notAuthorized, error.failedOperation != nil { return }
             if error.code == .noNode {
-                throw ZooKeeperError(.chrootMissing, operation: operation, detail: keeper.servers.missingChrootDetail)
+                throw ZooKeeperError(
+                    .chrootMissing, operation: operation, detail: keeper.directory.servers.missingChrootDetail)
             }
             let timedOut =
                 "no quorum responded within \(limit), and the client's state is '\(state)'; check that a majority of "

@@ -66,7 +66,7 @@ extension ZooKeeperClient {
             if case .ended = session.connectionStatus { return }
             if Task.isCancelled { throw ZooKeeperError(.cancelled, operation: "expire") }
             let didExpire = Promise<Bool>()
-            let takeover = try keeper.session(takingOver: identity, at: transport.targets.shuffled()) {
+            let takeover = try keeper.factory.takeOver(identity, at: transport.targets.shuffled()) {
                 takeover, event in
                 switch event {
                 case .connected: takeover.end(.closed)

@@ -27,17 +27,14 @@ public final class ZooKeeperClient: Sendable {
     package let bodyCancellations = BodyCancellations()
     /// Resolves when a shutdown begins.
     package let shutdownBegan = Promise<Void>()
+    let shutdownStage = PthreadLocked<ShutdownStage?>(nil)
 
-    init(
-        _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?,
-        lookUp: @escaping @Sendable (ConnectString.Server) -> HostResolver.LookupResult = HostResolver.resolve
-    ) throws(ZooKeeperError) {
+    init(_ configuration: Configuration, environment: ClientEnvironment) throws(ZooKeeperError) {
         self.configuration = configuration
         var scoped = configuration
         scoped.sasl?.scope = SASLScope(logger: configuration.logger)
-        keeper = SessionKeeper(
-            scoped, try configuration.validatedConnectString(), makeTransport: makeTransport, lookUp: lookUp)
-        scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.hostNames } }
+        keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), environment: environment)
+        scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.directory.hostNames } }
         for warning in configuration.unitWarnings { configuration.logger.report(.warning, "\(warning)") }
     }
 
@@ -71,11 +68,11 @@ public final class ZooKeeperClient: Sendable {
     /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString`, `invalidTimeout` or `invalidArgument` if a
     ///   setting is invalid.
     public convenience init(_ configuration: Configuration) throws(ZooKeeperError) {
-        try self.init(configuration, makeTransport: nil)
+        try self.init(configuration, environment: ClientEnvironment())
     }
 
     /// Connects using a transport that `makeTransport` creates for each session, ignoring the addresses in the
-    /// configuration. If `makeTransport` is `nil`, the C client is used.
+    /// configuration. If `makeTransport` is `nil`, it connects to real servers.
     ///
     /// - Parameter onStart: Receives the client before it has connected, for a caller that has its own time limit.
     package static func connect(
@@ -83,7 +80,9 @@ public final class ZooKeeperClient: Sendable {
         onStart: (ZooKeeperClient) -> Void = { _ in }
     ) async throws(ZooKeeperError) -> ZooKeeperClient {
         guard TimerThread.startIfPossible() else { throw .threadShortage }
-        let client = try ZooKeeperClient(configuration, makeTransport: makeTransport)
+        let servers = try configuration.validatedConnectString()
+        let environment = makeTransport.map { .inMemory(servers, makeTransport: $0) } ?? ClientEnvironment()
+        let client = try ZooKeeperClient(configuration, environment: environment)
         onStart(client)
         do {
             try await client.keeper.firstConnection()
@@ -157,7 +156,7 @@ public final class ZooKeeperClient: Sendable {
     ///   during the lookup. If this method throws, the list is unchanged.
     public func updateServers(_ servers: String) async throws(ZooKeeperError) {
         var parsed = try ConnectString(servers)
-        let chroot = keeper.servers.chroot
+        let chroot = keeper.directory.chroot
         guard parsed.chroot == .root || parsed.chroot == chroot else {
             throw ZooKeeperError(
                 .invalidConnectString, operation: "update servers",
@@ -165,7 +164,7 @@ public final class ZooKeeperClient: Sendable {
                     ?? "the chroot cannot be changed from '\(chroot)' to '\(parsed.chroot)'; create a new client")
         }
         parsed.chroot = chroot
-        try await keeper.update(parsed)
+        try await keeper.directory.update(parsed)
     }
 
     /// A sequence of the client's states, beginning with the current one.

@@ -17,6 +17,14 @@ extension Session {
     /// The longest negotiated session timeout that the client accepts.
     private static let maximumTimeout = Duration.seconds(3600)
 
+    /// Returns whether connection number `epoch` is still established.
+    func isConnected(epoch: UInt64) -> Bool { core.withLock { $0.connectionStatus == .connected && $0.epoch == epoch } }
+
+    /// Returns whether the session has been disconnected ever since connection number `epoch`.
+    func hasLostConnection(_ epoch: UInt64) -> Bool {
+        (connectionStatus == .suspended || connectionStatus == .connecting) && self.epoch == epoch
+    }
+
     /// Records an instant before the handshake of the connection that the transport reports next. The lease counts from
     /// that instant.
     package func recordHandshake(startedAt start: Uptime) {

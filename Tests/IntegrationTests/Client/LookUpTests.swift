@@ -12,6 +12,8 @@ import Testing
         let slowLookupStarted = Promise<Void>()
         let slowLookupGate = Latch()
         let queries = Recorder<String>()
+        /// The servers of a transport that takes over an existing session.
+        let takeoverTargets = Promise<[ServerTarget]>()
 
         func keeper(of name: String, _ addresses: [String: String]) throws -> SessionKeeper {
             let lookUp: @Sendable (ConnectString.Server) -> HostResolver.LookupResult = { [self] server in
@@ -23,7 +25,12 @@ import Testing
             }
             var configuration = ZooKeeperClient.Configuration.quiet("\(name):1", sessionTimeout: .seconds(30))
             configuration.connectTimeout = .seconds(60)
-            return SessionKeeper(configuration, try configuration.validatedConnectString(), lookUp: lookUp)
+            var environment = ClientEnvironment(resolve: lookUp)
+            environment.makeTransport = { [self] options throws(ZooKeeperError) in
+                if options.identity != nil { takeoverTargets.resolve(options.policy.rotation.targets) }
+                return try ClientEnvironment().makeTransport(options)
+            }
+            return SessionKeeper(configuration, try configuration.validatedConnectString(), environment: environment)
         }
     }
 
@@ -43,19 +50,19 @@ import Testing
     @Test func laterOfTwoOverlappingUpdatesWins() async throws {
         try await withKeeper(of: "first") { keeper, resolver in
             try await keeper.firstConnection()
-            let earlier = Task { try await keeper.update(ConnectString("slow:1")) }
+            let earlier = Task { try await keeper.directory.update(ConnectString("slow:1")) }
             await resolver.slowLookupStarted.value()
-            try await keeper.update(ConnectString("new:1"))
+            try await keeper.directory.update(ConnectString("new:1"))
             resolver.slowLookupGate.open()
             try await earlier.value
-            #expect(keeper.servers.servers.map(\.host) == ["new"])
+            #expect(keeper.directory.servers.servers.map(\.host) == ["new"])
         }
     }
 
     @Test func openingSessionUsesUpdatedAddresses() async throws {
         try await withKeeper(of: "slow") { keeper, resolver in
             await resolver.slowLookupStarted.value()
-            try await keeper.update(ConnectString("new:1"))
+            try await keeper.directory.update(ConnectString("new:1"))
             resolver.slowLookupGate.open()
             try await keeper.firstConnection()
         }
@@ -64,14 +71,13 @@ import Testing
     /// Closing the client waits for the extra handle that closes such a session, so that handle must not depend on the
     /// resolver.
     @Test func sessionWithRejectedCredentialClosesWithoutLookup() async throws {
-        try await withKeeper(of: "first") { keeper, _ in
+        try await withKeeper(of: "first") { keeper, resolver in
             try await keeper.firstConnection()
             let (session, states) = (try #require(keeper.currentSession), keeper.broadcast.states())
             let credential = Credential(scheme: "nonsense", data: [1])
             session.submit(.authenticate(credential), deadline: .now + .seconds(60)) { _ in }
             _ = await first(of: states) { $0 == .authenticationFailed }
-            let closingSession = await keeper.core.withLock(\.pendingTakeover)?.value()
-            #expect(closingSession?.transport.network?.hosts == session.transport.network?.hosts)
+            #expect(await resolver.takeoverTargets.value() == session.transport.network?.targets)
         }
     }
 }

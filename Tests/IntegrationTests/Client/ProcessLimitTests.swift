@@ -121,7 +121,7 @@ import ZooKeeperTestKit
             if SelectedTransport.isThreaded {
                 await expect(.tooManySessions) {
                     try Session(
-                        over: client.keeper.makeNetworkTransport(to: [ServerTarget("127.0.0.1:1")]),
+                        over: client.keeper.factory.makeTransport(to: [ServerTarget("127.0.0.1:1")]),
                         timeout: .seconds(10),
                         logger: configuration.logger
                     ) { _, _ in }

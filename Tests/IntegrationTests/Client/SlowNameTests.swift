@@ -57,7 +57,8 @@ import Testing
         }
         var configuration = ZooKeeperClient.Configuration.quiet("a:1,b:1,c:1", sessionTimeout: sessionTimeout)
         configuration.connectTimeout = connectTimeout
-        let keeper = SessionKeeper(configuration, try configuration.validatedConnectString(), lookUp: names.resolve)
+        let keeper = SessionKeeper(
+            configuration, try configuration.validatedConnectString(), environment: .init(resolve: names.resolve))
         await #expect(throws: Never.self) { try await body(keeper, names, address) }
         // The lookups are still blocked, and must not delay this.
         keeper.close()
@@ -111,7 +112,9 @@ import Testing
 
     @Test func missingNameIsRetriedWhileOthersArePending() async throws {
         try await withKeeper(records: ["a": []]) { keeper, names, address in
-            try await until { keeper.lookups.problems(of: keeper.servers.servers).contains("a: unknown") }
+            try await until {
+                keeper.directory.lookups.problems(of: keeper.directory.servers.servers).contains("a: unknown")
+            }
             names.set("a", to: [address])
             try await keeper.firstConnection()
         }
@@ -162,12 +165,12 @@ import Testing
             try await keeper.firstConnection()
             names.set("a", to: nil)
             names.set("d", to: ["127.0.0.2:1"])
-            try await keeper.update(ConnectString("a:1,d:1,e:1"))
+            try await keeper.directory.update(ConnectString("a:1,d:1,e:1"))
             let bridge = try #require(keeper.currentSession?.transport.network)
             #expect(Set(bridge.hosts) == [address, "127.0.0.2:1"])
             // The client no longer uses `b`.
             names.set("b", to: ["127.0.0.4:1"])
-            try await until { !keeper.lookups.isResolving(.init(host: "b", port: 1)) }
+            try await until { !keeper.directory.lookups.isResolving(.init(host: "b", port: 1)) }
             names.set("e", to: ["127.0.0.3:1"])
             try await until { keeper.currentSession?.transport.network?.hosts.contains("127.0.0.3:1") == true }
             #expect(!bridge.hosts.contains("127.0.0.4:1"))
@@ -177,22 +180,22 @@ import Testing
     @Test func updateRescuesAClientWhoseNamesAreAllPending() async throws {
         try await withKeeper(records: ["d": [Self.working]]) { keeper, names, _ in
             try await until { names.queries.all.count == 3 }
-            try await keeper.update(ConnectString("d:1"))
+            try await keeper.directory.update(ConnectString("d:1"))
             try await keeper.firstConnection()
         }
     }
 
     @Test func pendingUpdateEndsAtTheTimeout() async throws {
         try await withKeeper(connectTimeout: .seconds(1), records: ["a": [Self.working]]) { keeper, _, _ in
-            await expect(.hostNotFound) { try await keeper.update(ConnectString("d:1")) }
-            #expect(keeper.servers.servers.count == 3)
+            await expect(.hostNotFound) { try await keeper.directory.update(ConnectString("d:1")) }
+            #expect(keeper.directory.servers.servers.count == 3)
         }
     }
 
     @Test func pendingUpdateEndsOnCancellationAndOnClose() async throws {
         try await withKeeper(records: [:]) { keeper, names, _ in
-            let cancelled = Task { try await keeper.update(ConnectString("d:1")) }
-            let closed = Task { try await keeper.update(ConnectString("e:1")) }
+            let cancelled = Task { try await keeper.directory.update(ConnectString("d:1")) }
+            let closed = Task { try await keeper.directory.update(ConnectString("e:1")) }
             try await until { names.queries.all.count == 5 }
             cancelled.cancel()
             await expect(.cancelled) { try await cancelled.value }

@@ -17,7 +17,8 @@ import ZooKeeperTestKit
             try await withThrowingTaskGroup { group in
                 for _ in 0..<12 {
                     group.addTask {
-                        let keeper = SessionKeeper(configuration, servers, lookUp: { _ in .init(addresses: [address]) })
+                        let keeper = SessionKeeper(
+                            configuration, servers, environment: .init(resolve: { _ in .init(addresses: [address]) }))
                         defer { keeper.close() }
                         try await keeper.firstConnection()
                     }

@@ -1,106 +1,78 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
-/// Manages a client's sessions. It opens the first session, replaces any session that ends, and publishes the client's
-/// state.
+/// Drives a client's ``SessionLifecycle``: it opens sessions, reports their events to the machine, and passes each action
+/// to the part of the client that performs it.
 final class SessionKeeper: Sendable {
-    typealias Waiter = (id: UInt64, handler: @Sendable (Result<Session, ZooKeeperError>) -> Void)
+    typealias Handler = @Sendable (Result<Session, ZooKeeperError>) -> Void
+    private typealias Lifecycle = SessionLifecycle<Session, Handler>
 
-    struct Core {
-        var servers: ConnectString
-        var session: Session?
-        /// The credentials that each new session presents before any other request.
-        var credentials: [Credential]
-        /// The credentials that the servers have accepted individually.
-        var accepted: [Credential] = []
-        /// The requests that are waiting for a session, by ID. There may be as many as there are lock calls.
-        var waiting: [UInt64: Waiter] = [:]
-        var lastWaiterID: UInt64 = 0
-        /// The session whose first request has received a response.
-        var establishedSession: Session?
-        /// Set while a session is being opened. Resolves to the session, or to `nil` if that fails.
-        var opening: Promise<Session?>?
-        /// Like `opening`, but for a second handle that takes over a session to close it on the servers.
-        var pendingTakeover: Promise<Session?>?
-        /// The credentials that calls of `authenticate` are trying to present; see ``offer(_:)``.
-        var offered: [Credential] = []
-        /// Why the most recent session could not be opened, or `nil` once a session has been opened.
-        var openError: ZooKeeperError?
-        /// Why the most recent session was rejected before any request succeeded, or `nil` once a server has responded.
-        var rejection: ZooKeeperError?
-        /// Why the servers rejected a session that had been established, until the next one is.
-        var causeOfLoss: ZooKeeperError?
-        /// Whether the next session is waiting for its first address.
-        var isResolving = false
-        /// Set while the client has no usable connection.
-        var outage: Outage?
-        /// Whether any session has confirmed that the chroot exists.
-        var hasFoundChroot = false
-        /// Set while the parent znodes of the chroot are being recreated.
-        var chrootParentCreation: Task<RequestFailure?, Never>?
-        /// A second session that checks whether the servers are available while the client's own session is
-        /// disconnected.
-        var probeSession: Session?
-        /// The number of consecutive connections that were lost without a response.
-        var lostConnections = 0
-        /// The number of consecutive sessions that ended without a response.
-        var rejectionCount = 0
-        /// Sessions that have ended but whose threads may still be running.
-        var ending: [Session] = []
-        var shutdownStage: ShutdownStage?
+    private final class Status: ClientStatus {
+        let configuration: ZooKeeperClient.Configuration
+        let broadcast: StateBroadcast
+        let lifecycle: PthreadLocked<Lifecycle>
 
-        /// Removes and returns the requests that are waiting for a session, in order.
-        mutating func takeWaiting() -> [Waiter] {
-            defer { waiting = [:] }
-            return waiting.values.sorted { $0.id < $1.id }
+        init(_ configuration: ZooKeeperClient.Configuration, _ metrics: ClientMetrics?) {
+            self.configuration = configuration
+            broadcast = StateBroadcast(metrics)
+            lifecycle = PthreadLocked(Lifecycle(credentials: configuration.credentials))
         }
+
+        var state: SessionState { broadcast.state }
+        var currentSession: Session? { lifecycle.withLock { $0.session } }
+        var credentials: [Credential] { lifecycle.withLock { $0.credentials.permanent } }
+        var failures: SessionFailures { lifecycle.withLock { $0.failures } }
     }
 
-    let configuration: ZooKeeperClient.Configuration
-    /// Creates the transport for each session. If `nil`, sessions connect to real servers.
-    let makeTransport: (@Sendable () -> any Transport)?
-    let lookups: HostLookups
-    let core: PthreadLocked<Core>
-    /// Held while addresses are passed to sessions, so that older addresses never overwrite newer ones. Acquire it
-    /// before `core` and `failover`.
-    let directory: Locked<Directory>
-    let failover = Locked(Failover())
     let metrics = ClientMetrics()
-    let broadcast: StateBroadcast
-    let logOutlet: LogSink
-    /// The outcome of the first connection.
-    let firstConnectionResult = Promise<Result<Void, ZooKeeperError>>()
+    let directory: ServerDirectory
+    let factory: SessionFactory
+    let chroot: ChrootRepair
+    let outages: OutageReporter
+    let failover: EarlyFailover
     /// Resolves once the client is closed and the last of its threads has ended.
     let finished = Promise<Void>()
+    private let rejectionProbe: RejectionProbe
+    private let status: Status
+    private let connectResult = Promise<Result<Void, ZooKeeperError>>()
 
     init(
-        _ configuration: ZooKeeperClient.Configuration,
-        _ servers: ConnectString,
-        makeTransport: (@Sendable () -> any Transport)? = nil,
-        lookUp: @escaping @Sendable (ConnectString.Server) -> HostResolver.LookupResult = HostResolver.resolve
+        _ configuration: ZooKeeperClient.Configuration, _ servers: ConnectString,
+        environment: ClientEnvironment = ClientEnvironment()
     ) {
-        self.configuration = configuration
-        broadcast = StateBroadcast(metrics)
-        logOutlet = LogSink(configuration.logger)
-        self.makeTransport = makeTransport
-        lookups = HostLookups(logger: configuration.logger, resolve: lookUp)
-        core = PthreadLocked(Core(servers: servers, credentials: configuration.credentials))
-        directory = Locked(Directory(book: AddressBook(servers.servers)))
+        let log = LogSink(configuration.logger)
+        status = Status(configuration, metrics)
+        directory = ServerDirectory(status, servers, resolve: environment.resolve)
+        factory = SessionFactory(status, directory, environment: environment, log: log)
+        chroot = ChrootRepair(status, directory, createRoot: environment.createRoot)
+        outages = OutageReporter(status, directory, chroot, connectResult: connectResult, log: log, metrics: metrics)
+        failover = EarlyFailover(status, directory, factory)
+        rejectionProbe = RejectionProbe(directory, factory)
         metrics?.startSampling(self)
-        let pause = Duration.milliseconds(100)
-        if !DetachedThread.startNow("zk-open", { self.open(retryAfter: pause) }) {
-            handleOpenFailure(.threadShortage, retryAfter: pause)
+        if !DetachedThread.startNow("zk-open", { self.open(attempt: 0) }) {
+            post(.openFailed(.threadShortage, isTransient: false), of: 0)
         }
     }
 
-    var logger: Logger { configuration.logger }
-    /// The client's current servers and chroot.
-    var servers: ConnectString { core.withLock { $0.servers } }
-
-    // MARK: Sessions
-
+    var configuration: ZooKeeperClient.Configuration { status.configuration }
+    var broadcast: StateBroadcast { status.broadcast }
     /// The session that requests are sent on, or `nil` if there is currently none.
-    var currentSession: Session? { core.withLock { $0.session } }
+    var currentSession: Session? { status.currentSession }
+    var waiterCount: Int { status.lifecycle.withLock { $0.waiterCount } }
+
+    // MARK: Calls of the client
+
+    /// Waits until a server has responded to the first request, for at most the configured `connectTimeout`.
+    func firstConnection() async throws(ZooKeeperError) {
+        let timer = TimerThread.shared.schedule(at: .now + configuration.connectTimeout) { [self] in
+            connectResult.resolve(.failure(outages.connectTimeoutError))
+        }
+        defer { TimerThread.shared.cancel(timer) }
+        guard let result = await connectResult.valueUnlessCancelled() else {
+            throw ZooKeeperError(.cancelled, operation: "connect")
+        }
+        try result.get()
+    }
 
     /// Returns the current session. If there is none, waits until `deadline` for the next one.
     func session(_ operation: String, until deadline: ContinuousClock.Instant) async throws(ZooKeeperError) -> Session {
@@ -108,9 +80,9 @@ final class SessionKeeper: Sendable {
         let next = Promise<Result<Session, ZooKeeperError>>()
         let id = whenSession { next.resolve($0) }
         let timer = TimerThread.shared.schedule(at: deadline) { [self] in
-            let detail = explaining("no session opened in time")
+            let detail = outages.explaining("no session opened in time")
             var error = ZooKeeperError(.requestTimedOut, operation: operation, detail: detail)
-            error.causeOfTimeout = obstacle?.code
+            error.causeOfTimeout = outages.obstacle?.code
             next.resolve(.failure(error))
         }
         defer {
@@ -134,92 +106,162 @@ final class SessionKeeper: Sendable {
     ///
     /// - Returns: An ID for ``stopWaiting(_:)``, or `nil` if `handler` has already been called.
     @discardableResult
-    func whenSession(_ handler: @escaping @Sendable (Result<Session, ZooKeeperError>) -> Void) -> UInt64? {
-        let (now, id) = core.withLock { core -> (Result<Session, ZooKeeperError>?, UInt64?) in
-            if let session = core.session { return (.success(session), nil) }
-            if broadcast.state == .closed { return (.failure(ZooKeeperError(.closed, operation: "connect")), nil) }
-            if let error = core.permanentRejection { return (.failure(error), nil) }
-            core.lastWaiterID += 1
-            core.waiting[core.lastWaiterID] = (core.lastWaiterID, handler)
-            return (nil, core.lastWaiterID)
+    func whenSession(_ handler: @escaping Handler) -> UInt64? {
+        let (result, id) = status.lifecycle.withLock { lifecycle -> (Result<Session, ZooKeeperError>?, UInt64?) in
+            if let result = lifecycle.immediateResult { return (result, nil) }
+            return (nil, lifecycle.addWaiter(handler))
         }
-        if let now { handler(now) }
+        if let result { handler(result) }
         return id
     }
 
     /// Removes the handler with this ID if it is still waiting.
     func stopWaiting(_ id: UInt64) {
         // Release the handler outside the lock, because it may be the last owner of an object with a deinit.
-        let waiter = core.withLock { $0.waiting.removeValue(forKey: id) }
+        let waiter = status.lifecycle.withLock { $0.removeWaiter(id) }
         _ = waiter
     }
 
-    /// Records a credential that `session` accepted, so that all later sessions present it.
-    ///
-    /// Fails if the session has ended, because the next session may already be open and the credential must still be
-    /// sent on it.
-    func remember(_ credential: Credential, acceptedIn session: Session) -> Result<Void, RequestFailure> {
-        core.withLock { core in
-            if case .ended(let code) = session.connectionStatus {
-                return .failure(RequestFailure(code, wasNeverSent: true))
+    /// Runs `body` with the client's credentials. No new session reads them in the meantime.
+    func withCredentials<Value: Sendable>(_ body: (inout ClientCredentials) -> Value) -> Value {
+        status.lifecycle.withLock { body(&$0.credentials) }
+    }
+
+    func close() {
+        guard broadcast.publish(.closed) else { return }
+        let repair = chroot.cancel()
+        for action in status.lifecycle.withLock({ $0.close() }) { perform(action) }
+        Task { [factory, finished] in
+            await factory.close()
+            _ = await repair?.value
+            finished.resolve(())
+        }
+    }
+
+    // MARK: Events
+
+    /// Opens a session. This method blocks, so call it on a dedicated thread.
+    private func open(attempt: Int) {
+        guard !status.isClosed else { return }
+        outages.begin()
+        var isTransient = false
+        do throws(ZooKeeperError) {
+            // Fail before resolving any names, so that a DNS error cannot hide the real cause.
+            try factory.checkTransport()
+            let (servers, targets) = try directory.resolveForNewSession(isFailureTransient: &isTransient)
+            let session = try factory.open(to: targets) { transport throws(ZooKeeperError) in
+                try Session(
+                    over: transport, chroot: servers.chroot, timeout: configuration.sessionTimeout,
+                    credentials: status.lifecycle.withLock { $0.credentialsForNewSession },
+                    lease: configuration.leaseSettings, ephemeralLimit: configuration.maximumEphemeralBytes,
+                    logger: status.logger, metrics: metrics, mayCreateChroot: chroot.mayCreate,
+                    createChrootParents: { [weak chroot] in
+                        guard let chroot else { return .chrootMissing }
+                        return await chroot.createParents(by: $0)
+                    },
+                    onRenewal: { [weak failover] in failover?.checkForStall() },
+                    observer: { [weak self] session, event in self?.sessionChanged(session, event, attempt: attempt) })
             }
-            if !core.credentials.contains(credential) { core.credentials.append(credential) }
-            if !core.accepted.contains(credential) { core.accepted.append(credential) }
-            return .success(())
+            post(.opened(session), of: attempt)
+            directory.applyMissedUpdate(to: session, openedWith: servers)
+            directory.refreshAddresses()
+        } catch {
+            if !status.isClosed { post(.openFailed(error, isTransient: isTransient), of: attempt) }
         }
     }
 
-    /// Makes `session` the current session and passes it to the waiting requests. It may already have reported events,
-    /// or even have ended.
-    func adopt(_ session: Session) {
-        let waiting = core.withLock { core -> [Waiter]? in
-            guard broadcast.state != .closed else { return nil }
-            if case .ended = session.connectionStatus { return nil }
-            core.session = session
-            return core.takeWaiting()
-        }
-        if let waiting {
-            for (_, handler) in waiting { handler(.success(session)) }
-        } else if broadcast.state == .closed {
-            session.end(.closed)
-        }
-    }
-
-    func sessionChanged(_ session: Session, _ event: Session.Event) {
+    private func sessionChanged(_ session: Session, _ event: Session.Event, attempt: Int) {
         if case .shuttingDown = event { return }
-        if event != .suspended { closeProbe() }
+        if event != .suspended { rejectionProbe.stop() }
         switch event {
         case .connected(let epoch):
             if epoch == 1, let warning = configuration.warning(forNegotiatedTimeout: session.timeout) {
-                logger.report(
+                status.logger.report(
                     .warning, "\(warning)",
                     metadata: [
                         "zookeeper.timeout.asked": "\(configuration.sessionTimeout)",
                         "zookeeper.timeout.agreed": "\(session.timeout)",
                     ])
             }
-            let isEstablished = core.withLock { $0.establishedSession === session }
-            isEstablished ? advance(to: .connected, session) : verifySession(session, epoch: epoch)
-            readMembers(in: session)
-        case .suspended:
-            advance(to: .suspended, session)
-            beginOutage()
-            handleLostConnection(session)
-            refreshAddresses()
-            scheduleProbe(session, epoch: session.epoch)
-        case .shuttingDown: break
-        case .ended(let code): handleSessionEnd(session, code)
+            post(.connected(session), of: attempt)
+            directory.readMembers(in: session)
+        case .suspended: post(.disconnected(session, hadResponse: session.hasReceivedResponse), of: attempt)
+        case .shuttingDown, .ended(.closed): break
+        case .ended(.sessionExpired): post(.expired(session), of: attempt)
+        case .ended(let code):
+            let handshakeError = session.rejection(with: code)
+            let error = handshakeError ?? outages.error(forRejectionOf: session, with: code)
+            post(.rejected(session, error, inHandshake: handshakeError != nil), of: attempt)
         }
     }
 
-    /// Publishes a state if it belongs to the client's current session.
-    func advance(to state: SessionState, _ session: Session) {
-        let isCurrent = core.withLock { core in
-            // A session may report events before it is adopted.
-            core.session === session || core.session == nil
+    private func post(_ event: Lifecycle.Event, of attempt: Int) {
+        for action in status.lifecycle.withLock({ $0.handle(event, of: attempt) }) { perform(action) }
+    }
+
+    // MARK: Actions
+
+    private func perform(_ action: Lifecycle.Action) {
+        switch action {
+        case .open(let attempt, after: .zero): DetachedThread.start("zk-open") { self.open(attempt: attempt) }
+        case .open(let attempt, let delay):
+            TimerThread.shared.schedule(at: .now + delay) { [weak self] in
+                self?.perform(.open(attempt: attempt, after: .zero))
+            }
+        case .verify(let session, let attempt): verify(session, attempt: attempt)
+        case .resume(let handlers, let result): for handler in handlers { handler(result) }
+        case .publish(let state): broadcast.publish(state)
+        case .finishConnect(let result): connectResult.resolve(result)
+        case .beginOutage(let session):
+            outages.begin()
+            directory.refreshAddresses()
+            rejectionProbe.schedule(for: session, epoch: session.epoch)
+        case .endOutage(let session): outages.end(session)
+        case .delayReconnect(let session):
+            guard let transport = session.transport.network else { return }
+            transport.suspendConnection()
+            let delay = min(session.timeout / 6, .seconds(1))
+            TimerThread.shared.schedule(at: .now + delay) { transport.resumeConnection() }
+        case .checkAuthentication(let session): rejectionProbe.checkAuthentication(of: session)
+        case .logExpiry(let session):
+            status.logger.report(
+                .warning, "session expired; opening a new one",
+                metadata: ["zookeeper.session": .string(session.id.hexadecimal)])
+        case .logRejection(let error): outages.logOpenFailure(error, level: .warning)
+        case .logOpenFailure(let error): outages.logOpenFailure(error, level: .error)
+        case .closeOnServers(let session): factory.closeOnServers(session)
+        case .close(let session):
+            session.delegate?.sessionWillClose()
+            session.end(.closed)
         }
-        guard isCurrent else { return }
-        if state == .connected { endOutage(session) }
-        broadcast.publish(state)
+    }
+
+    /// Checks whether the chroot exists. Any response establishes the session, even if the chroot is missing, although
+    /// ``ZooKeeperClient/connect(_:)`` fails in that case.
+    private func verify(_ session: Session, attempt: Int) {
+        let epoch = session.epoch
+        // An unresponsive connection is closed within the session timeout, so use that as the deadline instead of the
+        // configured request timeout.
+        session.submit(.exists(.root, watch: nil), deadline: .now + session.timeout) { [weak self] result in
+            guard let self else { return }
+            switch result {
+            case .success: chroot.recordFound()
+            case .failure(let failure) where failure.code == .notAuthorized:
+                // Servers since 3.7.3, 3.8.4 and 3.9.2 return this error if the chroot exists but the client lacks
+                // permission to read it.
+                chroot.recordFound()
+            case .failure(let failure) where failure.code == .noNode:
+                connectResult.resolve(.failure(chroot.handleMissing(in: session)))
+            case .failure:
+                // If the connection was lost, the next one is verified when it opens. Otherwise the server was too
+                // busy, so retry.
+                TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self, reference = session.reference] in
+                    guard let session = reference.session, session.isConnected(epoch: epoch) else { return }
+                    self?.verify(session, attempt: attempt)
+                }
+                return
+            }
+            post(.responded(session), of: attempt)
+        }
     }
 }

@@ -143,7 +143,7 @@ extension ZooKeeperClient {
 
     /// Returns a promise that resolves when the current session has no holders left; `nil` if there is no session.
     private func beginShutdown(_ stage: ShutdownStage) -> Promise<Void>? {
-        keeper.core.withLock { $0.shutdownStage = max($0.shutdownStage ?? stage, stage) }
+        shutdownStage.withLock { $0 = max($0 ?? stage, stage) }
         shutdownBegan.resolve(())
         return keeper.currentSession?.beginShutdown(stage)
     }
@@ -168,14 +168,14 @@ extension ZooKeeperClient {
     }
 
     /// Whether a shutdown has begun, either gracefully or by stopping the holders.
-    package var isShuttingDown: Bool { keeper.core.withLock { $0.shutdownStage != nil } }
+    package var isShuttingDown: Bool { shutdownStage.withLock { $0 != nil } }
 
     /// Returns whether a waiter must stop waiting because the client is shutting down.
     ///
     /// - Parameter isForHolder: Whether the waiter runs inside a holder's body. A graceful shutdown lets such waiters
     ///   continue so that the holder can finish.
     package func shutdownEndsWait(isForHolder: Bool) -> Bool {
-        let stage = keeper.core.withLock(\.shutdownStage)
+        let stage = shutdownStage.withLock { $0 }
         return stage == .closing || stage == .draining && !isForHolder
     }
 }

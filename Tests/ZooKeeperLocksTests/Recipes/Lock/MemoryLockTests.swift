@@ -97,16 +97,13 @@ import ZooKeeperTestKit
 
     /// A client that cannot reach its servers may keep trying for days, so timed-out callers must not accumulate.
     @Test func timeoutWhileWaitingForSessionDoesNotLeakWaiter() async throws {
-        let ensemble = MemoryEnsemble()
-        let client = try await ensemble.connect()
+        let environment = ClientEnvironment(resolve: { _ in .init(failure: "unknown") })
+        let client = try ZooKeeperClient(.quiet("missing:2181"), environment: environment)
         let lock = try client.lock("/lock")
-        _ = await client.keeper.core.withLock(\.opening)?.value()
-        let session = client.keeper.core.withLock { $0.session.take() }
         for _ in 0..<10 {
             await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(10)) }
         }
-        #expect(client.keeper.core.withLock(\.waiting.count) == 0)
-        client.keeper.core.withLock { $0.session = session }
+        #expect(client.keeper.waiterCount == 0)
         await client.close()
     }
 

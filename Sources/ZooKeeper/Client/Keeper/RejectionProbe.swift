@@ -8,7 +8,15 @@ import Logging
 /// connection without an error, and the transport retries. That looks like an outage, during which the client must keep
 /// its session because it may still be alive on the servers. The probe distinguishes the two cases, because servers
 /// that reject only the old session will accept a new one.
-extension SessionKeeper {
+final class RejectionProbe: Sendable {
+    private let directory: ServerDirectory
+    private let factory: SessionFactory
+    private let current = Locked<Session?>(nil)
+
+    init(_ directory: ServerDirectory, _ factory: SessionFactory) {
+        (self.directory, self.factory) = (directory, factory)
+    }
+
     /// Returns how long a session must be disconnected before a probe is opened. The probe must then stay connected for
     /// the same time while the session remains disconnected.
     ///
@@ -19,7 +27,7 @@ extension SessionKeeper {
     /// Schedules a probe, which is opened only if the session is still disconnected after the delay.
     ///
     /// - Parameter epoch: The number of the connection that was lost.
-    func scheduleProbe(_ session: Session, epoch: UInt64) {
+    func schedule(for session: Session, epoch: UInt64) {
         TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self, reference = session.reference] in
             guard let self, let session = reference.session, session.hasLostConnection(epoch) else { return }
             DetachedThread.start("zk-probe") { self.openProbe(for: session, epoch) }
@@ -27,24 +35,18 @@ extension SessionKeeper {
     }
 
     private func openProbe(for session: Session, _ epoch: UInt64) {
-        let servers = servers
+        let servers = directory.servers
         guard
-            let probe = try? openTemporarySession(
+            let probe = factory.openTemporary(
                 to: session.transport.network?.targets ?? [],
                 observer: { [weak self, reference = session.reference] probe, event in
                     guard let self, let session = reference.session else { return }
                     probeChanged(probe, event, for: session, epoch)
                 })
-        else { return scheduleProbe(session, epoch: epoch) }
+        else { return schedule(for: session, epoch: epoch) }
         // The session may have reconnected in the meantime.
-        let isLate = !session.hasLostConnection(epoch)
-        let previous = core.withLock { core -> Session? in
-            guard !isLate else { return nil }
-            defer { core.probeSession = probe }
-            return core.probeSession
-        }
-        previous?.end(.closed)
-        applyMissedUpdate(probe, openedWith: servers)
+        if session.hasLostConnection(epoch) { replaceProbe(with: probe) }
+        directory.applyMissedUpdate(to: probe, openedWith: servers)
         if !session.hasLostConnection(epoch) { probe.end(.closed) }
     }
 
@@ -55,16 +57,16 @@ extension SessionKeeper {
             // The servers may also have lost transactions that the probe has seen, and would then reject it too. Start
             // a new probe, which has seen none.
             probe.end(.closed)
-            scheduleProbe(session, epoch: epoch)
+            schedule(for: session, epoch: epoch)
         case .ended(let code) where code != .closed:
-            scheduleProbe(session, epoch: epoch)
+            schedule(for: session, epoch: epoch)
         case .ended, .shuttingDown: break
         }
     }
 
     /// Sends a request on the probe, because any service can accept a connection. Retries if the server is too busy.
     private func verifyProbe(_ probe: Session, _ connection: UInt64, for session: Session, _ epoch: UInt64) {
-        guard probe.connectionStatus == .connected, probe.epoch == connection else { return }
+        guard probe.isConnected(epoch: connection) else { return }
         probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { [weak self] result in
             guard let self else { return }
             if result.isResponse { return expireIfStillRejected(session, epoch, with: probe, connection) }
@@ -75,25 +77,26 @@ extension SessionKeeper {
     }
 
     /// Closes the probe. Call this when the client's session has reconnected or ended.
-    func closeProbe() {
-        let probe = core.withLock { $0.probeSession.take() }
-        probe?.end(.closed)
+    func stop() { replaceProbe(with: nil) }
+
+    private func replaceProbe(with probe: Session?) {
+        let previous = current.withLock { current in
+            directory.setProbe(probe, for: .rejection)
+            return exchange(&current, with: probe)
+        }
+        previous?.end(.closed)
     }
 
     /// Expires `session` if it stays disconnected for the whole delay while the probe stays connected.
     private func expireIfStillRejected(_ session: Session, _ epoch: UInt64, with probe: Session, _ connection: UInt64) {
         let handshakes = session.core.withLock { $0.handshakes }
         TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self] in
-            guard let self, session.hasLostConnection(epoch), probe.connectionStatus == .connected,
-                probe.epoch == connection
-            else {
-                return
-            }
+            guard let self, session.hasLostConnection(epoch), probe.isConnected(epoch: connection) else { return }
             // If a server accepted the session in the meantime, however briefly, the rejection is not permanent.
             guard session.end(.sessionExpired, if: { $0.handshakes == handshakes && $0.epoch == epoch }) else {
                 return expireIfStillRejected(session, epoch, with: probe, connection)
             }
-            logger.report(
+            session.logger.report(
                 .warning,
                 """
                 the servers reject this session but accept a new one, so the client is abandoning it: their latest \
@@ -103,6 +106,28 @@ extension SessionKeeper {
                 metadata: [
                     "zookeeper.session": .string(session.id.hexadecimal), "zookeeper.server": "\(probe.server ?? "?")",
                 ])
+        }
+    }
+
+    /// Ends `session` if its connections keep failing because the servers have started to require authentication.
+    ///
+    /// After a reconnect, the first request restores the watches, and the C client discards the response to it. A
+    /// second session, which has no watches, receives the error.
+    func checkAuthentication(of session: Session) {
+        guard let targets = session.transport.network?.targets else { return }
+        DetachedThread.start("zk-probe") { [self] in
+            guard
+                let probe = factory.openTemporary(
+                    to: targets,
+                    observer: { [reference = session.reference] probe, event in
+                        switch event {
+                        case .ended(let code) where code.requiresAuthentication: reference.session?.end(code)
+                        case .suspended: probe.end(.closed)
+                        case .connected, .ended, .shuttingDown: break
+                        }
+                    })
+            else { return }
+            probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { _ in probe.end(.closed) }
         }
     }
 }

@@ -2,8 +2,8 @@ import _ZooKeeperMutex
 
 /// Probes other servers and leaves a stalled one, as the ``FailoverPolicy`` decides. All decisions are made on the timer
 /// thread.
-extension SessionKeeper {
-    struct Failover {
+final class EarlyFailover: Sendable {
+    private struct State {
         var policy = FailoverPolicy(jitter: .random(in: 0..<1))
         var timer: TimerThread.ID?
         var probe: Session?
@@ -14,31 +14,43 @@ extension SessionKeeper {
         var lastProbed: ServerTarget?
     }
 
+    private let client: any ClientStatus
+    private let directory: ServerDirectory
+    private let factory: SessionFactory
+    private let state = Locked(State())
+
+    init(_ client: any ClientStatus, _ directory: ServerDirectory, _ factory: SessionFactory) {
+        (self.client, self.directory, self.factory) = (client, directory, factory)
+    }
+
+    var closedProbeCount: Int { state.withLock { $0.probeCount } }
+
     /// Performs the policy's actions. Call this on the timer thread.
     func checkForStall() {
-        guard configuration.failsOverEarly, makeTransport == nil else { return }
+        guard client.configuration.failsOverEarly else { return }
         while true {
-            let session = currentSession
-            let silence = session?.silence
-            let (action, probe, number) = failover.withLock {
+            let session = client.currentSession
+            // A transport without addresses has no other server to move to.
+            let silence = session?.transport.network == nil ? nil : session?.silence
+            let (action, probe, number) = state.withLock {
                 ($0.policy.nextAction(at: .now, during: silence), $0.probe, $0.probeCount)
             }
             switch action {
             case .openProbe(let limit, let isRetry):
-                let suspect = isRetry ? failover.withLock { $0.lastProbed } : nil
-                DetachedThread.start("zk-probe") { [self] in openFailoverProbe(number, limit: limit, avoiding: suspect)
-                }
+                let suspect = isRetry ? state.withLock { $0.lastProbed } : nil
+                DetachedThread.start("zk-probe") { [self] in openProbe(number, limit: limit, avoiding: suspect) }
             case .commitOnProbe: if let probe { commit(on: probe, number) }
             case .move:
                 guard let target = probe?.transport.network?.connectedTarget else { continue }
                 session?.transport.network?.failOver(to: target)
             case .closeProbe:
                 let probed = probe?.transport.network?.connectedTarget
-                let closed = failover.withLock { failover in
-                    failover.lastProbed = probed
-                    failover.probeCount += 1
-                    failover.probe = nil
-                    return failover.share.take()
+                let closed = state.withLock { state in
+                    state.lastProbed = probed
+                    state.probeCount += 1
+                    state.probe = nil
+                    directory.setProbe(nil, for: .failover)
+                    return state.share.take()
                 }
                 closed?.leave()
             case .wait(let due): return scheduleStallCheck(at: due)
@@ -48,31 +60,30 @@ extension SessionKeeper {
 
     private func scheduleStallCheck(at due: Uptime?) {
         let timer = due.map { TimerThread.shared.schedule(at: $0.instant) { [weak self] in self?.checkForStall() } }
-        let previous = failover.withLock { failover in
-            defer { failover.timer = timer }
-            return failover.timer
-        }
+        let previous = state.withLock { exchange(&$0.timer, with: timer) }
         if let previous { TimerThread.shared.cancel(previous) }
     }
 
     /// The probe also tries the session's own address, after the others. It may be a load balancer, or only the one
     /// connection may have stalled.
-    private func openFailoverProbe(_ number: Int, limit: Duration, avoiding suspect: ServerTarget?) {
-        let network = currentSession?.transport.network
+    private func openProbe(_ number: Int, limit: Duration, avoiding suspect: ServerTarget?) {
+        let network = client.currentSession?.transport.network
         let known = network?.targets ?? []
         let targets = known.filter { $0 != suspect } + known.filter { $0 == suspect }
         // Behind a load balancer, it can take several attempts to reach another server.
         let limit = targets.count == 1 ? limit / 2 : limit
+        let configuration = client.configuration
         let key = SharedProbe.Key(
             stalled: network?.connectedTarget, suspect: suspect, targets: Set(targets),
             sessionTimeout: configuration.sessionTimeout, transport: configuration.transport, tls: configuration.tls,
-            sasl: configuration.sasl,
-            credentials: core.withLock { $0.credentials })
-        let joined = SharedProbe.join(key) { try? openTemporarySession(to: targets, urgentLimit: limit) { _, _ in } }
+            sasl: configuration.sasl, credentials: client.credentials)
+        let joined = SharedProbe.join(key) { factory.openTemporary(to: targets, urgentLimit: limit) { _, _ in } }
         guard let (share, probe) = joined else { return record(forProbe: number) { $0.recordProbeFailure() } }
-        let isWanted = failover.withLock { failover in
-            if failover.probeCount == number { (failover.probe, failover.share) = (probe, share) }
-            return failover.probeCount == number
+        let isWanted = state.withLock { state in
+            guard state.probeCount == number else { return false }
+            (state.probe, state.share) = (probe, share)
+            directory.setProbe(probe, for: .failover)
+            return true
         }
         guard isWanted else { return share.leave() }
         let (_, status) = probe.observe { [weak self] event in
@@ -83,7 +94,7 @@ extension SessionKeeper {
         if status != .connecting {
             record(forProbe: number) { status == .connected ? $0.recordConnection() : $0.recordProbeFailure() }
         }
-        refreshAddresses()
+        directory.refreshAddresses()
     }
 
     /// A follower can open a local session and respond to reads without a quorum, so only a transaction is evidence. The
@@ -96,7 +107,7 @@ extension SessionKeeper {
 
     private func record(forProbe number: Int, _ event: @escaping @Sendable (inout FailoverPolicy) -> Void) {
         TimerThread.shared.schedule(at: .now) { [self] in
-            failover.withLock { if $0.probeCount == number { event(&$0.policy) } }
+            state.withLock { if $0.probeCount == number { event(&$0.policy) } }
             checkForStall()
         }
     }

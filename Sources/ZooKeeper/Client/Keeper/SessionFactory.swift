@@ -1,0 +1,116 @@
+import _ZooKeeperMutex
+
+/// Opens a client's sessions, including the temporary ones, and keeps track of them so that closing the client can wait
+/// for all of their threads.
+final class SessionFactory: Sendable {
+    typealias Observer = @Sendable (Session, Session.Event) -> Void
+
+    private struct Entry {
+        /// Resolves to the session, or to `nil` if it cannot be opened.
+        let session = Promise<Session?>()
+        /// Whether the session must finish its work even if the client is closed.
+        var endsByItself = false
+
+        var isFinished: Bool { session.current.map { $0 == nil || $0?.closed.current != nil } ?? false }
+    }
+
+    private let client: any ClientStatus
+    private let directory: ServerDirectory
+    private let environment: ClientEnvironment
+    private let log: LogSink
+    private let entries = Locked<[Entry]>([])
+
+    init(_ client: any ClientStatus, _ directory: ServerDirectory, environment: ClientEnvironment, log: LogSink) {
+        (self.client, self.directory, self.environment, self.log) = (client, directory, environment, log)
+    }
+
+    func checkTransport() throws(ZooKeeperError) { try environment.checkTransport(client.configuration) }
+
+    /// Creates a transport that uses the client's chroot, security settings and log.
+    ///
+    /// - Parameter urgentLimit: See ``ConnectionPolicy/urgentLimit``.
+    func makeTransport(
+        to targets: [ServerTarget], identity: SessionIdentity? = nil, urgentLimit: Duration? = nil
+    ) throws(ZooKeeperError) -> any Transport {
+        var policy = ConnectionPolicy(targets: targets, urgentLimit: urgentLimit)
+        policy.pendingNames = directory.pendingNames
+        return try environment.makeTransport(
+            .init(
+                configuration: client.configuration, policy: policy, chroot: directory.chroot, identity: identity,
+                log: log))
+    }
+
+    /// Opens a session over a new transport, unless the client is closed. This call can block.
+    func open(
+        to targets: [ServerTarget], urgentLimit: Duration? = nil,
+        _ makeSession: (any Transport) throws(ZooKeeperError) -> Session
+    ) throws(ZooKeeperError) -> Session {
+        let transport = try makeTransport(to: targets, urgentLimit: urgentLimit)
+        let opened = add(Entry())
+        defer { opened.resolve(nil) }
+        // Check only now, so that either `close` finds the entry or this call finds the client closed.
+        guard !client.isClosed else {
+            transport.close()
+            throw ZooKeeperError(.closed, operation: "connect")
+        }
+        let session = try makeSession(transport)
+        opened.resolve(session)
+        return session
+    }
+
+    /// Opens another session with the client's credentials.
+    func openTemporary(
+        to targets: [ServerTarget], urgentLimit: Duration? = nil, observer: @escaping Observer
+    ) -> Session? {
+        try? open(to: targets, urgentLimit: urgentLimit) { transport throws(ZooKeeperError) in
+            try Session(
+                over: transport, chroot: directory.chroot, timeout: client.configuration.sessionTimeout,
+                credentials: client.credentials, logger: client.logger, observer: observer)
+        }
+    }
+
+    /// Creates a second handle for an existing session. The caller must end it.
+    func takeOver(
+        _ identity: SessionIdentity, at targets: [ServerTarget], observer: @escaping Observer
+    ) throws(ZooKeeperError) -> Session {
+        try Session(
+            over: makeTransport(to: targets, identity: identity), timeout: client.configuration.sessionTimeout,
+            logger: client.logger, observer: observer)
+    }
+
+    /// Closes a session on the servers after they have rejected a credential.
+    ///
+    /// The servers keep such a session alive, but accept no more requests from its handle. A second handle therefore
+    /// takes the session over and closes it. Otherwise its ephemeral znodes would remain until the session timed out.
+    func closeOnServers(_ session: Session) {
+        guard let transport = session.transport.network, let identity = transport.identity else { return }
+        // Reuse the known addresses, because a DNS lookup would delay closing the client. Try the last server first.
+        let (known, server) = (transport.targets, session.server)
+        let targets = known.filter { $0.route.address == server } + known.filter { $0.route.address != server }
+        let opened = add(Entry(endsByItself: true))
+        DetachedThread.start("zk-farewell") { [self] in
+            let takeover = try? takeOver(identity, at: targets) { takeover, event in
+                if case .connected = event { takeover.end(.closed) }
+            }
+            opened.resolve(takeover)
+            // Limit the second handle's lifetime, because closing the client waits for it.
+            TimerThread.shared.schedule(at: .now + .seconds(4)) { [weak takeover] in takeover?.end(.requestTimedOut) }
+        }
+    }
+
+    /// Ends the sessions of a closed client, including any that is still being opened, and waits for their transports.
+    func close() async {
+        var sessions: [Session] = []
+        for entry in entries.withLock({ exchange(&$0, with: []) }) {
+            guard let session = await entry.session.value() else { continue }
+            if !entry.endsByItself { session.end(.closed) }
+            sessions.append(session)
+        }
+        for session in sessions { await session.closed.value() }
+    }
+
+    private func add(_ entry: Entry) -> Promise<Session?> {
+        entries.withLock { $0 = $0.filter { !$0.isFinished } + [entry] }
+        return entry.session
+    }
+}
