@@ -77,7 +77,8 @@ import Testing
             let credential = Credential(scheme: "nonsense", data: [1])
             session.submit(.authenticate(credential), deadline: .now + .seconds(60)) { _ in }
             _ = await first(of: states) { $0 == .authenticationFailed }
-            #expect(await resolver.takeoverTargets.value() == session.transport.network?.targets)
+            let targets = try await within(.seconds(60)) { await resolver.takeoverTargets.valueUnlessCancelled() }
+            #expect(targets == session.transport.network?.targets)
         }
     }
 }

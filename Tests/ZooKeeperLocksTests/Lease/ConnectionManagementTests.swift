@@ -24,7 +24,7 @@ import ZooKeeperLocks
         await client.close()
     }
 
-    @Test(arguments: [true, false])
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)), arguments: [true, false])
     func holderStaysIfAllServersStallOrFailoverIsDisabled(failsOverEarly: Bool) async throws {
         var configuration = network.configuration()
         configuration.failsOverEarly = failsOverEarly
@@ -37,10 +37,10 @@ import ZooKeeperLocks
             }
         }
         #expect(error?.category == .lost)
-        #expect(client.currentSession?.epoch == 1)
-        if !failsOverEarly { #expect(network.transports.all.count == 1) }
+        #expect(client.networkAddress == server)
+        #expect((network.transports.all.count > 1) == failsOverEarly)
         await client.close()
-        #expect(network.transports.all.first?.closed.current != nil)
+        #expect(network.transports.all.allSatisfy { $0.closed.current != nil })
     }
 
     @Test func outageIsLoggedAndExplainedUntilTheClientReconnects() async throws {

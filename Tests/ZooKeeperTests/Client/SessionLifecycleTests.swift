@@ -175,6 +175,38 @@ private struct Client {
         #expect(delays(after: losses + [.disconnected(0, hadResponse: true), .expired(0)]) == [0])
     }
 
+    /// Returns the names of the actions for the last event.
+    private func actions(after events: [Lifecycle.Event]) -> [String?] {
+        var machine = Lifecycle(credentials: [])
+        return events.map { machine.handle($0, of: 0) }.last?.map { Mirror(reflecting: $0).children.first?.label } ?? []
+    }
+
+    @Test func reconnectsAreDelayedAfterTenConnectionsWithoutAResponse() {
+        let losses = [9, 10, 11].map {
+            Array(repeating: Lifecycle.Event.disconnected(0, hadResponse: false), count: $0)
+        }
+        #expect(actions(after: losses[0]) == ["publish", "beginOutage"])
+        #expect(actions(after: losses[1]) == ["publish", "checkAuthentication", "delayReconnect", "beginOutage"])
+        #expect(actions(after: losses[2]) == ["publish", "delayReconnect", "beginOutage"])
+        #expect(actions(after: [.responded(0)] + losses[2] + [.connected(0)]) == ["endOutage", "publish"])
+    }
+
+    @Test(arguments: [false, true]) func kindOfFailureDecidesItsConsequences(flag: Bool) {
+        #expect(actions(after: [.openFailed(.threadShortage, isTransient: flag)]).contains("finishConnect") != flag)
+        let rejection = actions(after: [.responded(0), .rejected(0, denied, inHandshake: flag)])
+        #expect(rejection.contains("closeOnServers") != flag)
+    }
+
+    @Test func callsWaitIfTheNextSessionMaySucceed() {
+        var machine = Lifecycle(credentials: [])
+        machine.credentials.accept(.digest(user: "shop", password: "secret"))
+        machine.credentials.offer(Credential(scheme: "unknown", data: [1]))
+        _ = machine.handle(.rejected(0, denied, inHandshake: false), of: 0)
+        #expect(machine.immediateResult == nil && machine.credentials.accepted.isEmpty)
+        _ = machine.handle(.rejected(1, ZooKeeperError(.notZooKeeper, operation: "connect"), inHandshake: false), of: 1)
+        #expect(machine.immediateResult == nil)
+    }
+
     @Test func offeredCredentialIsPresentedOnlyWhileServersRequireAuthentication() {
         var machine = Lifecycle(credentials: [])
         let credential = Credential.digest(user: "shop", password: "secret")

@@ -22,7 +22,7 @@ final class OutageReporter: Sendable {
     private let log: LogSink
     private let metrics: ClientMetrics?
     /// Set while the client has no usable connection.
-    private let current = Locked<Outage?>(nil)
+    private let current = PthreadLocked<Outage?>(nil)
 
     /// - Parameter connectResult: The result of `connect`, which fails early if waiting cannot help.
     init(

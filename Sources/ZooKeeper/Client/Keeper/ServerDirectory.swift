@@ -23,7 +23,7 @@ final class ServerDirectory: Sendable {
     private let client: any ClientStatus
     private let memberWatch: MemberWatch
     /// Held while addresses are passed to sessions, so that older addresses never overwrite newer ones.
-    private let state: Locked<State>
+    private let state: PthreadLocked<State>
 
     init(
         _ client: any ClientStatus, _ servers: ConnectString,
@@ -33,7 +33,7 @@ final class ServerDirectory: Sendable {
         chroot = servers.chroot
         lookups = HostLookups(logger: client.logger, resolve: resolve)
         memberWatch = MemberWatch(usesTLS: client.configuration.tls != nil, logger: client.logger)
-        state = Locked(State(servers: servers, book: AddressBook(servers.servers)))
+        state = PthreadLocked(State(servers: servers, book: AddressBook(servers.servers)))
     }
 
     /// The servers that the application has specified, and the chroot.

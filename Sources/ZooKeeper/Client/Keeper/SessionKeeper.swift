@@ -162,6 +162,8 @@ final class SessionKeeper: Sendable {
                     onRenewal: { [weak failover] in failover?.checkForStall() },
                     observer: { [weak self] session, event in self?.sessionChanged(session, event, attempt: attempt) })
             }
+            // The event for its end may not have arrived yet, and the waiting calls must get the next session.
+            if case .ended = session.connectionStatus { return }
             post(.opened(session), of: attempt)
             directory.applyMissedUpdate(to: session, openedWith: servers)
             directory.refreshAddresses()
