@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import ZooKeeper
 public import ZooKeeperLocks
+import _ZooKeeperMutex
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials

@@ -1,5 +1,5 @@
-internal import _ZooKeeperCProcess
 import Glibc
+internal import _ZooKeeperCProcess
 
 /// Process-related system calls that Swift cannot make directly, because they are variadic or are declared only under
 /// feature macros that Swift's import of the C library does not define.

@@ -1,8 +1,8 @@
 import ArgumentParser
 import Glibc
 import Logging
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 /// The connection and authentication options that all subcommands share.
 struct ConnectionOptions: ParsableArguments {

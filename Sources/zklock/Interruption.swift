@@ -1,7 +1,7 @@
-import _ZooKeeperProcessControl
 import ArgumentParser
 import Glibc
 import _ZooKeeperMutex
+import _ZooKeeperProcessControl
 
 /// A subcommand that must delete its znodes when it is interrupted. Otherwise they would block other clients until the
 /// session expires, or remain permanently.

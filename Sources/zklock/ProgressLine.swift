@@ -1,7 +1,7 @@
 import Glibc
+import ZooKeeper
 import _ZooKeeperMutex
 import _ZooKeeperToolArguments
-import ZooKeeper
 
 /// A progress indicator on standard error that appears once an operation has run for two seconds. It prints nothing if
 /// standard error is not a terminal.

@@ -1,5 +1,5 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 /// How long zklock tries to delete its znodes before it exits, and what it reports if that fails.
 enum Release {

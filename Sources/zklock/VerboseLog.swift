@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 /// Prints the log messages of the client and the C library for `--verbose`. Identical lines are printed at most once a
 /// minute, because the client retries an unreachable server several times a second.

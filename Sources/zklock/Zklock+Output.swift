@@ -1,9 +1,9 @@
 import ArgumentParser
 import Glibc
-import _ZooKeeperMutex
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 
 /// Output and process termination.
 extension Zklock {

@@ -1,8 +1,8 @@
 import ArgumentParser
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 @main
 struct Zklock: ParsableCommand {

@@ -1,7 +1,7 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeperLocks
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 

@@ -1,11 +1,11 @@
 import Foundation
 import Glibc
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 

@@ -1,8 +1,8 @@
 import Dispatch
 import FoundationEssentials
 import Glibc
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Runs long computations on dedicated threads.
 ///

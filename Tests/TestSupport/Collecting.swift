@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A thread-safe list for collecting values from many tasks.
 package final class Recorder<Element: Sendable>: Sendable {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A transport that records requests and lets the test supply the responses.
 package final class RecordingTransport: Transport {

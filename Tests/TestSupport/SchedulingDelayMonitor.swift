@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Testing
 import ZooKeeper
+import _ZooKeeperMutex
 
 #if canImport(Glibc)
 import Glibc

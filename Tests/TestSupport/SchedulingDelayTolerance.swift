@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Testing
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A trait for timing-sensitive tests, which are expected to pass only when threads and tasks are scheduled promptly.
 ///

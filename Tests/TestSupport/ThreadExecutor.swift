@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A task executor with a dedicated thread, for tasks that block or are CPU-bound for a long time.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A weighted FIFO semaphore. A waiter that needs more permits than are free also blocks all waiters behind it.
 final class WeightedSemaphore: Sendable {

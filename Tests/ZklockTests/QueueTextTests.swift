@@ -1,6 +1,6 @@
 import Testing
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 @testable import ZooKeeperLocks
 @testable import zklock

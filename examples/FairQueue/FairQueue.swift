@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 @main
 struct FairQueue: AsyncParsableCommand {

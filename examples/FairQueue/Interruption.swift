@@ -1,7 +1,7 @@
 import Glibc
+import ZooKeeper
 import _ZooKeeperMutex
 import _ZooKeeperProcessControl
-import ZooKeeper
 
 /// A signal that interrupted the run.
 struct Interruption: Sendable {

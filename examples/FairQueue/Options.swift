@@ -1,6 +1,6 @@
 import ArgumentParser
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 /// The command-line options.
 struct Options: ParsableArguments {

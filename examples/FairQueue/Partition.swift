@@ -1,7 +1,7 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperTestKit
+import _ZooKeeperToolArguments
 
 /// Partitions the holder's follower from the rest of the ensemble, observes on the leader when the holder's znode is
 /// deleted, and then heals the partition.

@@ -1,7 +1,7 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 /// Forwards the C client's log lines. The C client emits them while its transport's lock is held, so they must not
 /// reach a log handler on the same thread.

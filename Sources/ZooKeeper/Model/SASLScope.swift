@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 /// The authentication state that all sessions of one client share, including its temporary ones.
 final class SASLScope: Sendable {

@@ -1,6 +1,6 @@
 #if NIOTransport
-import _ZooKeeperMutex
 import NIOCore
+import _ZooKeeperMutex
 
 /// Opens one connection, and computes its SASL tokens. Use it only on the event loop.
 ///

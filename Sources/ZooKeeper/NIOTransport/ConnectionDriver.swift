@@ -1,6 +1,6 @@
 #if NIOTransport
-import _ZooKeeperMutex
 import NIOCore
+import _ZooKeeperMutex
 
 /// Performs the I/O of one ``NIOTransport``: it opens connections as the ``ConnectionPolicy`` decides, moves bytes to and
 /// from the ``ProtocolMachine``, and delivers the machine's events. Use it only on the event loop.

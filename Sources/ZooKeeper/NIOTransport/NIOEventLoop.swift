@@ -1,7 +1,7 @@
 #if NIOTransport
-import _ZooKeeperMutex
 import NIOCore
 import NIOPosix
+import _ZooKeeperMutex
 
 /// The thread that performs the I/O of all sessions that use SwiftNIO.
 ///

@@ -1,6 +1,6 @@
 #if NIOTransport
-import _ZooKeeperMutex
 import NIOCore
+import _ZooKeeperMutex
 
 /// The transport that speaks ZooKeeper's protocol itself, over SwiftNIO.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 /// The DNS lookups of one client. Each name is resolved on its own thread, so a slow lookup does not delay the others.
 ///

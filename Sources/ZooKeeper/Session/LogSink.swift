@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 /// Rate-limits log lines by allowing an initial burst and then one line every ten seconds. While a server is down, the
 /// C client logs several lines per connection attempt, many times a second.

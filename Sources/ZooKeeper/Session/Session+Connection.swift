@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 extension Session {
     /// A change in the connection state, as reported by the transport.

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 package import Logging
+import _ZooKeeperMutex
 
 /// One ZooKeeper session, with its pending requests, its watches and its connection state.
 ///

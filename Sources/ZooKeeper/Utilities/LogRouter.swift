@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 package import Logging
+import _ZooKeeperMutex
 
 extension Logger {
     /// Logs a message on a dedicated logging thread, because a log handler may block, for example on a full pipe.

@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 public import ZooKeeper
 public import ZooKeeperLocks
+import _ZooKeeperMutex
 
 /// The events that all participants recorded for one lock during a test run. Check it with a ``HistoryChecker``.
 ///

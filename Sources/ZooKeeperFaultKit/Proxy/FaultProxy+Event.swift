@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 extension FaultProxy {
     /// An event reported by a proxy. Connections are numbered from 1, in the order in which they were accepted.

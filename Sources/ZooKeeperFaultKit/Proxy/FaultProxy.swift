@@ -1,8 +1,8 @@
-import _ZooKeeperMutex
 import NIOCore
 import NIOPosix
 import ZooKeeper
 public import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// A TCP proxy that injects network faults in tests, either between a client and a server or between ensemble members.
 /// Faults can be switched on and off at run time.

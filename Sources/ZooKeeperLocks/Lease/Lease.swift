@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 public import ZooKeeper
+import _ZooKeeperMutex
 
 /// Ownership of a lock, from the grant until the lock is released or lost.
 ///

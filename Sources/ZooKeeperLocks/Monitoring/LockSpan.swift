@@ -1,8 +1,8 @@
 import ZooKeeper
 
 #if DistributedTracingSupport
-import _ZooKeeperMutex
 internal import Tracing
+import _ZooKeeperMutex
 #endif
 
 /// A swift-distributed-tracing span for a wait, or for the work done under a lock. Spans are created only if the

@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A lock, a leadership, a batch or one item of a batch that was lost before it was released.
 struct LostHold: Sendable {

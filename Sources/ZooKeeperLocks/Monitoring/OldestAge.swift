@@ -1,6 +1,6 @@
 #if MetricsSupport
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 internal import CoreMetrics
 

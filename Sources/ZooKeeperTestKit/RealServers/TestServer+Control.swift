@@ -1,7 +1,7 @@
 #if Tools && canImport(Glibc)
-import _ZooKeeperMutex
 import Subprocess
 import ZooKeeper
+import _ZooKeeperMutex
 
 extension TestServer {
     /// Kills the server with SIGKILL to simulate a crash. Returns once the process has exited, even if the task is

@@ -1,6 +1,6 @@
 #if Tools && canImport(Glibc)
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A real ZooKeeper server for tests, run as a child process with its own directory.
 ///

@@ -1,7 +1,7 @@
-import _ZooKeeperMutex
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 
 /// The measurements of `zklock bench`. Each one runs for ``duration``.
 struct Bench: Sendable {

@@ -1,5 +1,5 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 /// The measured request rate, and the number of clients that would saturate it.
 struct BenchCapacity: Sendable {

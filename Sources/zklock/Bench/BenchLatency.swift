@@ -1,5 +1,5 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 /// The latency samples for one operation measured by `zklock bench`.
 struct BenchLatency: Sendable {

@@ -1,6 +1,6 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// Estimates whether a holder keeps its lock when its server or the leader stops responding.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 /// Checks session timeouts against the servers' tick. With fewer than four ticks, a lease can outlive its session.
 struct TimeoutCheck {

@@ -1,5 +1,5 @@
-import _ZooKeeperProcessControl
 import ZooKeeper
+import _ZooKeeperProcessControl
 
 /// Timestamps that two processes on the same machine can exchange, in nanoseconds of `CLOCK_BOOTTIME`, which keeps
 /// counting during system sleep. `ContinuousClock` uses the same clock but does not expose its raw values.

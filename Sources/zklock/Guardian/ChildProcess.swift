@@ -1,6 +1,6 @@
 import Glibc
-import _ZooKeeperProcessControl
 import ZooKeeper
+import _ZooKeeperProcessControl
 
 /// Starts a program in a new process group. The program inherits this process's file descriptors.
 ///

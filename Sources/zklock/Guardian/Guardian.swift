@@ -1,6 +1,6 @@
 import Glibc
-import _ZooKeeperProcessControl
 import ZooKeeper
+import _ZooKeeperProcessControl
 
 /// The supervisor process between zklock and the command. It starts the command and ensures that the command's
 /// processes do not keep running after the lock is lost.

@@ -1,8 +1,8 @@
 import Glibc
-import _ZooKeeperMutex
-import _ZooKeeperProcessControl
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperMutex
+import _ZooKeeperProcessControl
 
 /// The connection from zklock to its guardian.
 final class GuardianLink: Sendable {

@@ -1,7 +1,7 @@
 import Glibc
+import ZooKeeper
 import _ZooKeeperProcessControl
 import _ZooKeeperToolArguments
-import ZooKeeper
 
 /// Detects, from within the guardian, that no more processes or threads can be created. zklock cannot report this
 /// itself, because it would silently wait for a thread and has none left to print a message. The guardian needs no

@@ -1,6 +1,6 @@
 import Glibc
-import _ZooKeeperProcessControl
 import ZooKeeper
+import _ZooKeeperProcessControl
 
 extension SignalPipe {
     /// Installs handlers for the given signals, except for those that are currently ignored. The parent process (such

@@ -1,8 +1,8 @@
 import ArgumentParser
 import FoundationEssentials
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 struct JobRunCommand: CleansUp {
     static let configuration = CommandConfiguration(

@@ -1,7 +1,7 @@
 import FoundationEssentials
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// Formats scheduled jobs and their runs as human-readable text and as JSON.
 enum JobText {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 struct ChangeCommand: AsyncParsableCommand, CleansUp {
     static let configuration = CommandConfiguration(

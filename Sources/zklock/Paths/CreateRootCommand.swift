@@ -1,6 +1,6 @@
 import ArgumentParser
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperToolArguments
 
 struct CreateRootCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,8 @@
 import ArgumentParser
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 struct BreakCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

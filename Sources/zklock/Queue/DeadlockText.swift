@@ -1,6 +1,6 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// Formats deadlocks as human-readable text and as JSON.
 struct DeadlockText {

@@ -1,6 +1,6 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// Formats queues as human-readable tables and as JSON.
 enum QueueText {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import _ZooKeeperMutex
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 
 struct WaitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

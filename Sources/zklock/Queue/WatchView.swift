@@ -1,6 +1,6 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// Tracks the state of `zklock watch` and renders its output.
 struct WatchView {

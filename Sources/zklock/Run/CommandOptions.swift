@@ -1,9 +1,9 @@
 public import ArgumentParser
 import Glibc
 import Logging
-import _ZooKeeperToolArguments
 import ZooKeeper
 public import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The options shared by the subcommands that run a command under a lock.
 struct CommandOptions: ParsableArguments {

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The messages of `--once-per`. cron sends mail only if there is output, so each one says what happened and what to do.
 struct FiringText {

@@ -1,7 +1,7 @@
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The phase after the command has exited.
 extension LockedRun {

@@ -1,7 +1,7 @@
-import _ZooKeeperProcessControl
 import Glibc
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperProcessControl
 
 /// Signal handling and job control. When the terminal suspends the command, zklock suspends itself too, so that the
 /// shell sees the job as stopped.

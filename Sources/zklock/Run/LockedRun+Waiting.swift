@@ -1,6 +1,6 @@
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The phase until the lock is acquired or the wait times out.
 extension LockedRun {

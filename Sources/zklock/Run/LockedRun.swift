@@ -1,7 +1,7 @@
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// One execution of `zklock run` or `zklock elect`. It waits for the lock, has the guardian run the command, and
 /// reports the outcome. All inputs arrive as events, which are handled one at a time.

@@ -1,8 +1,8 @@
 import Glibc
-import _ZooKeeperMutex
 import Logging
-import _ZooKeeperToolArguments
 import ZooKeeper
+import _ZooKeeperMutex
+import _ZooKeeperToolArguments
 
 /// Writes to standard error without blocking the caller. A direct write would block if the terminal is stopped (Ctrl-S)
 /// or the reader of a pipe stalls.

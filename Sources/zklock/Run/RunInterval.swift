@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The value of `--once-per`.
 enum RunInterval: Hashable, Sendable {

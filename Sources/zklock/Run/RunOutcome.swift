@@ -1,5 +1,5 @@
-import _ZooKeeperProcessControl
 import Glibc
+import _ZooKeeperProcessControl
 
 /// How zklock terminates after a run.
 enum RunOutcome: Hashable, Sendable {

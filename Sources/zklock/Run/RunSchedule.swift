@@ -1,7 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
-import _ZooKeeperToolArguments
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The periods of a job. Times are milliseconds since 1970.
 ///

@@ -1,7 +1,7 @@
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// Writes a run's status messages to standard error. Only ``flush(within:)`` waits for output to be written.
 struct StatusReporter {

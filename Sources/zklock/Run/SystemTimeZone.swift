@@ -1,8 +1,8 @@
 import ArgumentParser
 import FoundationEssentials
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The C library's time zones, which are the ones that cron uses. Foundation's would add ICU to the executable.
 enum SystemTimeZone {

@@ -1,9 +1,9 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// Tests when a nested call must not join an outer lease, and how nested calls that did join it end.
 @Suite(.startsServers) struct ReentrancyLimitTests {

@@ -1,9 +1,9 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// Tests nested calls, and tasks started by a body, that request a lock their call chain already holds.
 @Suite(.startsServers) struct ReentrancyTests {

@@ -1,8 +1,8 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperMutex
 
 /// Provides a reentrant lock on the shared server.
 enum Reentrant {

@@ -1,12 +1,12 @@
 import FoundationEssentials
 import Glibc
-import _ZooKeeperProcessControl
 import Subprocess
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperProcessControl
 
 /// Tests per-process fairness, where tasks take turns on one znode, against a real server with other processes in the
 /// queue.

@@ -1,10 +1,10 @@
 import Glibc
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// Tests many concurrent contenders. Set `CROWD_SECONDS` to run for longer than the default of a few seconds.
 @Suite(.startsServers, .serialized) struct HighContentionTests {

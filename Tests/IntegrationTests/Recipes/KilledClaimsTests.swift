@@ -1,12 +1,12 @@
 import FoundationEssentials
 import Glibc
-import _ZooKeeperProcessControl
 import Subprocess
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperProcessControl
 
 /// Distributes batches to worker processes, kills some of them with `kill -9`, and stops one for longer than its
 /// session timeout. Set `CLAIM_ITEMS`, `CLAIM_BATCH` and `CLAIM_WORKERS` (at least 6) to vary the run.

@@ -1,12 +1,12 @@
 import FoundationEssentials
 import Glibc
-import _ZooKeeperProcessControl
 import Subprocess
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperProcessControl
 
 /// Tests that a result requested by many processes is computed only once. `ONCE_PROCESSES` sets the number of
 /// processes.

@@ -1,12 +1,12 @@
 import FoundationEssentials
 import Glibc
-import _ZooKeeperProcessControl
 import Subprocess
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperProcessControl
 
 /// Tests a semaphore whose contending processes are killed with `kill -9`. Set `CROWD_SECONDS` to run for longer.
 @Suite(.startsServers, .serialized) struct KilledPermitsTests {

@@ -1,11 +1,11 @@
 import FoundationEssentials
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// Tests many clients that acquire multi-locks in random path orders, under load and during faults.
 ///

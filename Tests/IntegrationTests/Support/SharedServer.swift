@@ -1,9 +1,9 @@
-import _ZooKeeperMutex
 import Logging
 import TestSupport
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// A server shared by all tests that do not disrupt it. Each test uses its own chroot. The server stops when the
 /// process exits.

@@ -1,9 +1,9 @@
 import Glibc
-import _ZooKeeperMutex
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// How `zklock` behaves when scripts and other programs read its output.
 @Suite(.startsServers) struct ZklockOutputTests {

@@ -1,7 +1,7 @@
 import Glibc
-import _ZooKeeperProcessControl
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperProcessControl
 
 /// Requests a run-once result that is slow to compute, and prints the value it receives.
 struct OnceWork: Work {

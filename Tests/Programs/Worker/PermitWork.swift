@@ -1,7 +1,7 @@
 import Glibc
-import _ZooKeeperProcessControl
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperProcessControl
 
 /// Runs contenders that repeatedly acquire a permit until the end time.
 struct PermitWork: Work {

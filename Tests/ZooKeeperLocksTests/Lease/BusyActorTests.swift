@@ -1,9 +1,9 @@
 import Dispatch
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeperLocks
 

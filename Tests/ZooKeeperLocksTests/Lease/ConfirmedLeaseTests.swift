@@ -1,8 +1,8 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 

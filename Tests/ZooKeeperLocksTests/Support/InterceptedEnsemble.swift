@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import TestSupport
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 @testable import ZooKeeperTestKit

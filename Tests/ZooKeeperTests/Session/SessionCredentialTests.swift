@@ -1,7 +1,7 @@
-import _ZooKeeperMutex
 import Logging
 import TestSupport
 import Testing
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 

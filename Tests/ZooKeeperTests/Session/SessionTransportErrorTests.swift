@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 

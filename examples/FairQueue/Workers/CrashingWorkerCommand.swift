@@ -1,8 +1,8 @@
 import ArgumentParser
 import Glibc
-import _ZooKeeperToolArguments
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperToolArguments
 
 /// The worker process that ``WorkerProcess`` starts. It writes its events to standard output and exits when standard
 /// input is closed, so that it cannot outlive its parent.

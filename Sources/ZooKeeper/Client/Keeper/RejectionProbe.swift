@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 /// Uses a second session, the probe, to detect that the servers are rejecting the client's session permanently.
 ///

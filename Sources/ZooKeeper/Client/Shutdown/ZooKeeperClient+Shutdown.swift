@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 extension ZooKeeperClient {
     /// Suspends until the client is closed.

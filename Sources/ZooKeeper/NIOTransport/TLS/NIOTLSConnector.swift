@@ -1,8 +1,8 @@
 #if NIOTransport
-import _ZooKeeperMutex
 import NIOCore
 import NIOSSL
 import X509
+import _ZooKeeperMutex
 
 /// Prepares TLS connections with one client's settings. It reads the files for each connection, and decodes them again
 /// only if they have changed.

@@ -1,6 +1,6 @@
 #if canImport(Glibc)
-import _ZooKeeperMutex
 import Logging
+import _ZooKeeperMutex
 
 /// One principal's tickets for the servers of one client, which are obtained and renewed in the background.
 ///

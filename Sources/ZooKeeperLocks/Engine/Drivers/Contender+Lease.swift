@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The operations that a lease delegates to its contender.
 extension Contender: LeaseHolder {

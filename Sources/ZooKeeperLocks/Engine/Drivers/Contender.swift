@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// One attempt to acquire a lock. It covers the wait in the queue and, if the lock is granted, the lease.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Sends a session's writes as its ``GroupCommit`` decides, and passes each result to the write's handler.
 final class GroupCommitDriver: Sendable {

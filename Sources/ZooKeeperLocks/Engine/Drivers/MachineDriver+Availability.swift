@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A queue that was too busy for a call that does not wait. It may still be free for a call with another claim.
 struct BusyQueue: Hashable, Sendable {

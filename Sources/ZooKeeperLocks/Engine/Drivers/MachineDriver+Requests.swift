@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The requests with which every driver enters its queues and verifies its znodes. ``QueueAccess`` makes the choices.
 extension MachineDriver {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Enters the queue once in each session, and forwards session events to the machine.
 extension MachineDriver {

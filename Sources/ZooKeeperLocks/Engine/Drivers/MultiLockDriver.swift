@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Drives the ``MultiLockMachine`` of a contender that waits in several queues at the same time.
 final class MultiLockDriver: MachineDriver {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Sends the machine's requests to the server and posts the responses. ``QueueMachine/QueueRequest`` defines each
 /// ZooKeeper request, and this extension handles the operations that need more than a single request.

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The requests with which a semaphore's contender wakes the waiters behind it.
 extension QueueDriver {

@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Drives the ``QueueMachine`` of a contender that waits in one queue.
 final class QueueDriver: MachineDriver {

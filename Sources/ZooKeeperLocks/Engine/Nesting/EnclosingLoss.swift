@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Reports when a body that awaits the current task loses its lease or batch.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Ends the ``ShutdownExemption`` of a wait in an unstructured task once the bodies that sponsor it have ended. No
 /// holder needs the wait after that, so a shutdown ends it like any other.

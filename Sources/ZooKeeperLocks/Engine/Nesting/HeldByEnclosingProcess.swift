@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Synchronization
 package import ZooKeeper
+import _ZooKeeperMutex
 
 /// The locks that other processes hold until this process exits, such as those of an enclosing `zklock run`.
 package enum HeldByEnclosingProcess {

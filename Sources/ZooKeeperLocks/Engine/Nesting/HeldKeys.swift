@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The keys held by one ``StripedLock`` body. Nested calls for other keys in the same stripes join the body's lease.
 ///

@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The wait of a task that holds other locks. If the wait is long, it checks once for a deadlock and logs it.
 package final class NestedWait: Sendable {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The running `withLock` body of a reentrant lock. A nested `withLock` call on the same lock can join it. Read-write
 /// locks and semaphores also use scopes.

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 extension BatchClaim {
     /// Claims up to `count` of `items` and runs `body` with the batch, even if it is empty.

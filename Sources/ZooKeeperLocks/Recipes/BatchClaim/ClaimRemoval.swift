@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Releases one item. Retries after connection loss until the item is free or the session has ended.
 struct ClaimRemoval: Sendable {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Claims items in one session by sending the requests that ``ClaimRound`` and each ``ItemClaim`` choose. Requests that
 /// are ready at the same time are pipelined.

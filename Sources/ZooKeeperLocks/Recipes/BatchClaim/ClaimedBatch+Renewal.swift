@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Renews the batch's lease and handles its loss.
 extension ClaimedBatch {

@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 public import ZooKeeper
+import _ZooKeeperMutex
 
 /// A set of items that were claimed together.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 public import ZooKeeper
+import _ZooKeeperMutex
 
 /// A fair read-write lock that works across processes and machines. It can be held by many readers or by one writer.
 ///

@@ -1,7 +1,7 @@
 #if MetricsSupport
 internal import CoreMetrics
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The gauges of all jobs that report to one backend. A gauge exists only while it has a value, because a backend would
 /// otherwise export 0 or an outdated value. The instances of a job in one process share its gauges.

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Acquires permits during a rolling update, alongside clients that know only the previous number of permits.
 ///

@@ -1,6 +1,6 @@
 import Dispatch
-import _ZooKeeperMutex
 internal import ZooKeeper
+import _ZooKeeperMutex
 
 /// Runs an in-memory ensemble in real time, one step at a time, on a dedicated serial queue.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 internal import ZooKeeper
+import _ZooKeeperMutex
 
 /// A transport that sends one session's requests to an in-memory ensemble.
 final class MemoryTransport: Transport {

@@ -1,8 +1,8 @@
 #if Tools && canImport(Glibc)
 import Glibc
-import _ZooKeeperMutex
 import Subprocess
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// One run of a server, from its launch to its exit.
 final class ServerProcess: Sendable {

@@ -1,6 +1,6 @@
 #if Tools && canImport(Glibc)
-import _ZooKeeperMutex
 public import ZooKeeper
+import _ZooKeeperMutex
 
 extension TestServer {
     /// A configuration with which a client can connect to this server.

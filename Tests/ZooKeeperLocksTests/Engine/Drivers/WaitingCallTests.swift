@@ -1,7 +1,7 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 @testable import ZooKeeperLocks

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import Testing
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 @testable import ZooKeeperLocks

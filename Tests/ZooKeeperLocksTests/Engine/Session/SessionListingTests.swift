@@ -1,8 +1,8 @@
 import Dispatch
-import _ZooKeeperMutex
 import Logging
 import TestSupport
 import Testing
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 @testable import ZooKeeperLocks

@@ -1,5 +1,4 @@
 #if ServiceLifecycleSupport
-import _ZooKeeperMutex
 import Logging
 import ServiceLifecycle
 import ServiceLifecycleTestKit
@@ -8,6 +7,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// Locks in services that shut down gracefully.
 @Suite(.lightweight) struct ServiceTests {

@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Tracks the key paths that one session uses, and deletes them when they are empty.
 ///

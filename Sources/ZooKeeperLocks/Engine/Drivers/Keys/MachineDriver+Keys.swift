@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The extra steps for the queues of a keyed lock, whose paths exist only while they are in use.
 extension MachineDriver {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Keeps the paths of a multi-lock from being deleted until the contender has entered their queues.
 ///

@@ -1,7 +1,7 @@
-import _ZooKeeperMutex
 import Logging
 import Synchronization
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A call that waits in the client until its session admits it.
 protocol AdmissionWaiter: AnyObject, Sendable {

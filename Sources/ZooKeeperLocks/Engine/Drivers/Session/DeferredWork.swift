@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Runs work that is not urgent and is usually cancelled before it is due.
 ///

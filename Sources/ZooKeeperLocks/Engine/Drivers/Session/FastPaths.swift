@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Tracks the queues that only this session has used recently; see ``UncontendedFastPath``.
 final class FastPaths: Sendable {

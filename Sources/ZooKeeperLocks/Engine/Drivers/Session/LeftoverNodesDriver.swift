@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 extension Session {
     /// Abandons a create request whose outcome is unknown, and deletes its znode if it appears; see ``LeftoverNodes``.

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 package import ZooKeeper
+import _ZooKeeperMutex
 
 /// The lock engine's state for one session, which all of its contenders share.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// The child names from one `getChildren` response, shared by all callers that receive that response.
 final class ChildList: Sendable {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Lets the contenders of a session share the quorum writes that extend its lease.
 ///

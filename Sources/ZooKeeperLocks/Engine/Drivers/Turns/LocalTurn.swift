@@ -1,6 +1,6 @@
-import _ZooKeeperMutex
 import Logging
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// One task's turn on a contender that the tasks of a process share. It stores the state of that task's lease.
 final class LocalTurn: LeaseHolder {

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 extension ProcessTurns {
     /// A task that is waiting for its turn within the process.

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Shares one contender among all locks of a client that have the same path and would create and manage their znode in
 /// the same way.

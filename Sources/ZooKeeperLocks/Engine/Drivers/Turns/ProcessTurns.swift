@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Drives the ``TurnMachine`` for one client and path, whose contender is shared by the tasks of this process.
 ///

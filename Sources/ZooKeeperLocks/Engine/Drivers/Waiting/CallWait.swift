@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 #if ServiceLifecycleSupport
 internal import ServiceLifecycle

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Keeps a call from waiting behind a znode that its own client failed to delete.
 extension LockTicket {

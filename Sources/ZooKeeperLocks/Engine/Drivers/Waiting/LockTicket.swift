@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A lock call's request to enter its queues. It waits for a session and for admission, and again if that session expires.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// One of the places that a client's `maximumWaitingCalls` allows.
 ///

@@ -1,5 +1,5 @@
-import _ZooKeeperMutex
 package import ZooKeeper
+import _ZooKeeperMutex
 
 #if canImport(FoundationEssentials)
 import FoundationEssentials

@@ -1,9 +1,9 @@
-import _ZooKeeperMutex
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 /// Reentrancy of the recipes that allow several holders: read-write locks and semaphores.
 @Suite(.lightweight) struct SharedReentrancyTests {
