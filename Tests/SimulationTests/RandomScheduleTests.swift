@@ -21,6 +21,7 @@ extension SimulationTests {
             print(
                 "\(profile.rawValue): \(summary.schedules) schedules, \(summary.grants) grants (\(summary.grantsWithoutList) without a listing),",
                 "\(summary.watchesJoined) watches shared, \(summary.sessionsEnded) sessions lost,",
+                "\(summary.grantsPostponedAfterGap) grants postponed after a long gap,",
                 summary.outsideGuarantee > 0
                     ? "\(summary.outsideGuarantee) provisional leases that did not survive a stall," : "",
                 "\(summary.failures.count) violations, \(ContinuousClock.now - start)")
@@ -40,6 +41,21 @@ extension SimulationTests {
                 print("  \(summary.situations[situation, default: 0]) \(situation.rawValue)")
                 #expect(summary.situations[situation] != nil, "there were no \(situation.rawValue)")
             }
+        }
+
+        /// Connections stall for about as long as a lease can bridge, while their contenders wait for the lock.
+        @Test func longGapBetweenResponsesPostponesGrants() async {
+            let runner = ScheduleRunner { _ in
+                var setting = Setting()
+                (setting.contenders, setting.timeoutPercent, setting.meanHoldTime) = (12, 0, 300)
+                (setting.freezes, setting.freezeLength) = (300, setting.timeout / 2)
+                return setting
+            }
+            let summary = await runner.run(1..<(Budget.isFull ? 501 : 7))
+            print(
+                "\(summary.schedules) schedules, \(summary.grantsPostponedAfterGap) grants postponed after a long gap")
+            #expect(summary.failures.isEmpty)
+            #expect(summary.grantsPostponedAfterGap > 0)
         }
 
         @Test func sameSeedProducesSameTrace() async {

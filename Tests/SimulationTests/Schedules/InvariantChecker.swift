@@ -1,5 +1,4 @@
-import ZooKeeper
-
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
@@ -31,6 +30,8 @@ struct InvariantChecker {
     var grants = 0
     /// The number of grants to contenders that did not list the queue.
     var grantsWithoutList = 0
+    /// The number of times that only a long gap between responses prevented a grant. See `LeaseIntervals.longestGap`.
+    var grantsPostponedAfterGap = 0
     /// The number of watches that were shared instead of requested.
     var watchesJoined = 0
     var sessionsEnded = 0
@@ -67,7 +68,10 @@ extension World {
         for contender in contenders where contender.isInBody && !contender.isLost {
             let client = clients[contender.client]
             // A lease is tied to the session in which it was granted.
-            guard client.session == contender.session, client.isValid(at: now) else { continue }
+            guard client.session == contender.session else { continue }
+            if !client.isValid(at: now, confirmed: setting.confirmed) {
+                checker.report("c\(contender.number) has not been notified by \(now) ms that its lease has ended")
+            }
             if let name = contender.own?.name, checker.deletedExternally.contains(name),
                 let gone = checker.deletedAt[name]
             {
@@ -123,7 +127,7 @@ extension World {
                 checker.isOutsideGuarantee = true
                 continue
             }
-            let until = (setting.confirmed ? client.lease.confirmedUntil : client.lease.validUntil)?.milliseconds ?? 0
+            let until = client.lease.validUntil(confirmed: setting.confirmed)?.milliseconds ?? 0
             checker.report(
                 "the session of client \(client.number) expired at \(now) ms, but its lease is valid until \(until) ms"
             )

@@ -190,19 +190,22 @@ enum Mutation: String, CaseIterable, Sendable {
     /// A seed that exposes the bug. A debug build tries no other seed.
     var knownSeed: UInt64 {
         switch self {
-        case .confirmedLeaseFromOneWrite: 88
-        case .noRelayAllowance: 35
-        case .grantFromBeforeTheReconnect: 115
-        case .adoptTheOldSessionsNode: 31
-        case .syncAsRecoveryFlush: 243
+        case .confirmedLeaseFromOneWrite: 103
+        case .replyTimeInsteadOfStart: 3
+        case .noRelayAllowance: 71
+        case .grantFromBeforeTheReconnect: 68
+        case .adoptTheOldSessionsNode: 60
+        case .syncAsRecoveryFlush: 36
         case .releaseRecordOfANonHead: 6
-        case .newUUIDOnRetry: 15
+        case .newUUIDOnRetry: 3
         case .ownNodeNotChecked: 2
-        case .vacancyOfAnotherParent: 50
+        case .downgradeInTwoSteps: 2
+        case .vacancyOfAnotherParent: 43
         case .vacancyBehindOtherReaders: 60
-        case .vacancyFromBeforeTheReconnect: 30
-        case .watchJoinedTooEarly: 15
-        case .lateCreateCheckedOnce, .lateHandshakeUnnoticed: 3
+        case .vacancyFromBeforeTheReconnect: 11
+        case .watchJoinedTooEarly: 89
+        case .lateCreateCheckedOnce: 4
+        case .lateHandshakeUnnoticed: 3
         default: 1
         }
     }

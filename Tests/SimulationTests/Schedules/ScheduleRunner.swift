@@ -9,6 +9,7 @@ struct ScheduleRunner: Sendable {
         var schedules = 0
         var grants = 0
         var grantsWithoutList = 0
+        var grantsPostponedAfterGap = 0
         var watchesJoined = 0
         /// The number of schedules that ended early because a provisional lease did not survive a stall.
         var outsideGuarantee = 0
@@ -20,6 +21,7 @@ struct ScheduleRunner: Sendable {
             schedules += other.schedules
             grants += other.grants
             grantsWithoutList += other.grantsWithoutList
+            grantsPostponedAfterGap += other.grantsPostponedAfterGap
             watchesJoined += other.watchesJoined
             outsideGuarantee += other.outsideGuarantee
             sessionsEnded += other.sessionsEnded
@@ -52,6 +54,7 @@ struct ScheduleRunner: Sendable {
             summary.schedules += 1
             summary.grants += world.checker.grants
             summary.grantsWithoutList += world.checker.grantsWithoutList
+            summary.grantsPostponedAfterGap += world.checker.grantsPostponedAfterGap
             summary.watchesJoined += world.checker.watchesJoined
             if world.checker.isOutsideGuarantee { summary.outsideGuarantee += 1 }
             summary.sessionsEnded += world.checker.sessionsEnded

@@ -1,6 +1,6 @@
-import ZooKeeper
 import ZooKeeperTestKit
 
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 
 /// A simulated contender: the production state machine plus the state of its driver and its caller.
@@ -86,23 +86,6 @@ extension World {
         eventQueue.add(.cleanupTimedOut(contender: number), at: now + 1000)
     }
 
-    // MARK: The lease
-
-    /// The time that a body has to stop before its lease expires.
-    var stopMargin: Int64 { setting.timeout / 20 }
-
-    func mayGrant(_ client: Int) -> Bool { clients[client].isValid(at: now + stopMargin, confirmed: setting.confirmed) }
-
-    /// Notifies holders whose lease is about to expire.
-    mutating func watchLeases() {
-        for number in contenders.indices {
-            guard contenders[number].isInBody, !contenders[number].isLost,
-                !clients[contenders[number].client].isValid(at: now + stopMargin)
-            else { continue }
-            post(number, .leaseEnded(.leaseExpired))
-        }
-    }
-
     // MARK: The driver
 
     /// Returns `c<number>e<entry>a` padded with zeros. All of these characters are valid hexadecimal digits of a UUID.
@@ -135,8 +118,9 @@ extension World {
             let (event, entry) = contenders[number].inbox.removeFirst()
             if let entry, entry != contenders[number].entry { continue }
             note("c\(number) <- \(event)")
-            let isValid = mayGrant(contenders[number].client)
-            for action in contenders[number].machine.handle(event, leaseIsValid: isValid) { perform(number, action) }
+            let actions = handle(event, number)
+            syncSubscription(of: number)
+            for action in actions { perform(number, action) }
         }
         contenders[number].isBusy = false
     }
@@ -175,6 +159,7 @@ extension World {
         case .lose:
             // The body is cancelled. It ends when it notices the cancellation, which releases the lock.
             contenders[number].isLost = true
+            let stopMargin = clients[client].lease.intervals.stopMargin.milliseconds
             eventQueue.add(.bodyEnds(contender: number), at: now + random.within(0...stopMargin / 2))
         case .yield(let own):
             for other in contenders.indices where other != number && contenders[other].client == client {

@@ -1,5 +1,4 @@
-import ZooKeeper
-
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
@@ -68,7 +67,7 @@ extension World {
         guard clients[number].isMoving else { return }
         clients[number].isMoving = false
         let holds = contenders.contains { $0.client == number && $0.isInBody && !$0.isLost }
-        if holds, clients[number].lease.base == clients[number].lease.floor { count(.lockKept) }
+        if holds, clients[number].lease.clock.base == clients[number].lease.clock.floor { count(.lockKept) }
     }
 
     /// Classifies the message that `link` is about to deliver.

@@ -29,16 +29,15 @@ struct Client {
         case followerTouch
         case touchCheck(Int, entry: Int)
         case leftovers(client: Int, session: Int64, World.Leftovers.Query)
-        case proof(of: [String])
-
-        var isProof: Bool { if case .proof = self { true } else { false } }
+        case heartbeat(client: Int, session: Int64, [World.HeartbeatCheck])
     }
 
     struct Request: Hashable {
         var number: Int
         var sender: Sender
         var request: ServerRequest
-        var start: Int64 = 0
+        /// When the request was submitted, even if it then waited for a connection.
+        var start: Int64
         var deadline: Int64
         /// If the request deletes a znode at the head of the queue, that znode's sequence number.
         var leaves: Int32?
@@ -69,16 +68,20 @@ struct Client {
     /// The paths watched by a `get` request on the current connection.
     var watchedHere: Set<NodePath> = []
     var watchSharers: [World.WatchSharer] = []
-    var lease: LeaseClock<SimulatedInstant>
+    var lease: Session.LeaseRenewal
+    /// When the lease's timer fires, if it is set.
+    var renewalDue: Int64?
+    var subscriptions: [World.Subscription] = []
     var fastPath: UncontendedFastPath
     /// The attempt numbers of the last requested watch on the lock path and of the last one discarded on a disconnect.
     var lastParentWatch = 0
     var lastForgottenWatch = 0
     var lastReceived: Int64 = 0
-    var lastRenewal: Int64 = 0
     var frozenUntil: Int64 = 0
     var attempts = 0
     var leftovers = World.Leftovers()
+    /// The registration that keeps heartbeats running while `leftovers` has work.
+    var leftoversSubscription: Session.MonitoredNodeID?
     /// The member that the client most recently left early, until it returns there.
     var abandonedMember: MemberID?
     /// Whether the client has left a member early and has not completed a quorum write since.
@@ -91,23 +94,20 @@ struct Client {
         if let threshold = setting.fastPathThreshold { vacancy.minimumStreak = threshold }
         self.fastPath = UncontendedFastPath(vacancy)
         timeout = setting.timeout
-        var configuration = LeaseClock<SimulatedInstant>.Configuration()
-        if setting.tickIsKnown { configuration.tick = .milliseconds(setting.tick) }
-        lease = LeaseClock(timeout: .milliseconds(timeout), configuration: configuration, injectedBugs: rules.lease)
+        var settings = Session.LeaseSettings()
+        if setting.tickIsKnown { settings.clock.tick = .milliseconds(setting.tick) }
+        lease = Session.LeaseRenewal(settings, timeout: .milliseconds(timeout))
+        lease.clock = LeaseClock(timeout: lease.clock.timeout, configuration: settings.clock, injectedBugs: rules.lease)
     }
 
     func isValid(at now: Int64, confirmed: Bool = false) -> Bool {
-        (confirmed ? lease.confirmedUntil : lease.validUntil).map { $0.milliseconds > now } ?? false
+        lease.validUntil(confirmed: confirmed).map { $0.milliseconds > now } ?? false
     }
 
     var leaseText: String {
-        let (until, confirmed) = (lease.validUntil?.milliseconds, lease.confirmedUntil?.milliseconds)
+        let (until, confirmed) = (lease.clock.validUntil?.milliseconds, lease.clock.confirmedUntil?.milliseconds)
         return "until \(until.map { "\($0)" } ?? "never"), confirmed \(confirmed.map { "\($0)" } ?? "never")"
     }
-
-    var isConfirmed: Bool { lease.validUntil != nil && lease.validUntil == lease.confirmedUntil }
-    /// The interval between a quorum write and the one that confirms it.
-    var confirmation: Int64 { timeout * 7 / 80 }
 }
 
 extension World {
@@ -119,7 +119,7 @@ extension World {
         guard let member = random.element(of: members), let connection = model.open(with: member) else {
             return scheduleReconnect(number, in: 50)
         }
-        clients[number].lease.recordNoConnection(at: SimulatedInstant(now))
+        clients[number].lease.clock.recordNoConnection(at: uptime)
         clients[number].link = .associating(connection)
         clients[number].lastReceived = now
         note("client \(number) connects with member \(member.number)")
@@ -141,12 +141,13 @@ extension World {
         let wasConnected = clients[number].link.isConnected
         model.breakConnection(connection)
         clients[number].link = .down
-        clients[number].lease.disconnected()
+        clients[number].lease.clock.disconnected()
         clients[number].fastPath.disconnected()
         clients[number].watchedHere = []
         clients[number].lastForgottenWatch = clients[number].lastParentWatch
         scheduleReconnect(number, in: 1 + random.within(0...(setting.reconnectDelay ?? setting.timeout / 20)))
         guard wasConnected else { return }
+        scheduleRenewal(number)
         for contender in attached(to: number) { post(contender, .suspended, of: contenders[contender].entry) }
         let failed = clients[number].outstanding
         clients[number].outstanding = []
@@ -224,6 +225,9 @@ extension World {
         let parked = clients[number].parked
         clients[number].parked = []
         for request in parked { send(request, number) }
+        clients[number].lease.lastRequestTime = uptime
+        clients[number].lease.lastHeartbeat = nil
+        scheduleRenewal(number)
         countReturn(number, connection)
         if !injectedBugs.checksLateCreatesOnce { postToLeftovers(number, .connected) }
         for contender in attached(to: number) { post(contender, .connected, of: contenders[contender].entry) }
@@ -231,24 +235,20 @@ extension World {
 
     private mutating func answered(_ number: Int, _ request: Client.Request, _ result: Result<Reply, TransportError>) {
         let result = request.isThrottled ? .failure(.server(.throttled)) : result
-        if result.isAnswer {
+        if result.isAnswer, !request.isAbandoned {
             clients[number].lease.recordResponse(
-                from: SimulatedInstant(request.start), to: SimulatedInstant(now),
-                isQuorumWrite: request.request.isWrite && result.code == nil,
-                minimumRemaining: contenders.contains {
-                    $0.client == number && $0.machine.heartbeatNode?.isHeld == true
-                }
-                    ? .zero : .milliseconds(stopMargin + clients[number].confirmation))
+                from: Uptime(milliseconds: request.start), to: uptime,
+                isQuorumWrite: request.request.isWrite && result.code == nil)
             note(
                 """
                 client \(number) received the response to \(request.request.isWrite ? "a write" : "a read") sent at \(request.start); lease: \
                 \(clients[number].leaseText)
                 """)
         }
-        if case .proof(let provenNodes) = request.sender, case .failure(let refusal) = result, refusal.code == .noNode,
-            let index = refusal.failedOperation, provenNodes.indices.contains(index)
-        {
-            handleMissingNode(index, of: provenNodes, number)
+        if case .failure(let refusal) = result, refusal.code == .noNode {
+            completeHeartbeat(request, missing: refusal.failedOperation)
+        } else {
+            completeHeartbeat(request)
         }
         if request.request.isWrite, result.code == nil { countCompletedMove(number) }
         completeLeftoversRequest(request, result.mapError { RequestFailure($0.code) })
@@ -292,6 +292,7 @@ extension World {
     }
 
     mutating func fail(_ request: Client.Request, _ code: ZooKeeperError.Code, isSent: Bool) {
+        completeHeartbeat(request)
         completeLeftoversRequest(request, .failure(RequestFailure(code)))
         guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {
             return
@@ -304,18 +305,17 @@ extension World {
     // MARK: Requests
 
     mutating func submit(
-        _ request: ServerRequest, for sender: Client.Sender, _ number: Int, leaves: Int32? = nil
+        _ request: ServerRequest, for sender: Client.Sender, _ number: Int, leaves: Int32? = nil, timeout: Int64? = nil
     ) {
         var request = Client.Request(
-            number: nextNumber(), sender: sender, request: request, deadline: now + 2 * setting.timeout, leaves: leaves)
+            number: nextNumber(), sender: sender, request: request, start: now,
+            deadline: now + (timeout ?? 2 * setting.timeout), leaves: leaves)
         request.isThrottled = setting.throttled > 0 && !faultsStopped && random.chance(setting.throttled)
         clients[number].link.isConnected ? send(request, number) : clients[number].parked.append(request)
     }
 
     private mutating func send(_ request: Client.Request, _ number: Int) {
         guard let connection = clients[number].link.connection else { return }
-        var request = request
-        request.start = now
         clients[number].outstanding.append(request)
         // Replace a throttled request with a harmless read, so that its response still arrives in order.
         let packet = request.isThrottled ? .exists(.root, watch: false) : request.request
@@ -324,22 +324,14 @@ extension World {
 
     // MARK: Time
 
-    /// Keeps the session alive, closes a silent connection and times out overdue requests.
+    /// Closes a silent connection and times out overdue requests.
     mutating func maintainSession(_ number: Int) {
         eventQueue.add(.maintainSession(client: number), at: now + setting.timeout / 24)
         let client = clients[number]
-        if client.link == .down { clients[number].lease.recordNoConnection(at: SimulatedInstant(now)) }
         let silenceLimit = client.link.isConnected ? 2 * client.timeout / 3 : client.timeout / 3
         if client.link != .down, now - client.lastReceived > silenceLimit { dropConnection(number) }
         leaveSilentServer(number)
         expireRequests(number)
-        guard clients[number].link.isConnected else { return }
-        let hasProvenNode = contenders.contains { $0.client == number && $0.machine.heartbeatNode != nil }
-        let period = hasProvenNode && !client.isConfirmed ? client.confirmation : client.timeout / 6
-        if now - client.lastRenewal >= period - client.timeout / 96 {
-            clients[number].lastRenewal = now
-            renew(number)
-        }
     }
 
     /// Sends an unrelated application request in the same session.
@@ -349,33 +341,6 @@ extension World {
         guard clients[number].link.isConnected, clients[number].outstanding.count < 8 else { return }
         let isWrite = random.below(setting.backgroundWriteRatio) == 0
         submit(isWrite ? .commit([.check(.root, version: nil)]) : .exists(.root, watch: false), for: .read, number)
-    }
-
-    /// Models the lease renewal of `Session`. Sends a quorum write that checks the znodes that are held or about to be
-    /// held, or a plain read if there are none.
-    private mutating func renew(_ number: Int) {
-        let provenNodes = contenders.filter { $0.client == number }.compactMap { $0.machine.heartbeatNode?.own.name }
-        if provenNodes.isEmpty || clients[number].outstanding.contains(where: \.sender.isProof) {
-            submit(.exists(.root, watch: false), for: .read, number)
-        } else {
-            prove(provenNodes, number)
-        }
-    }
-
-    private mutating func prove(_ provenNodes: [String], _ number: Int) {
-        let checks = provenNodes.map { Transaction.Operation.check(Self.path.appending(unchecked: $0), version: nil) }
-        submit(.commit(checks), for: .proof(of: provenNodes), number)
-    }
-
-    /// Handles a quorum write that failed because one znode was deleted, and repeats it for the remaining znodes.
-    private mutating func handleMissingNode(_ index: Int, of provenNodes: [String], _ number: Int) {
-        let name = provenNodes[index]
-        for contender in contenders.indices where contenders[contender].machine.heartbeatNode?.own.name == name {
-            guard contenders[contender].machine.heartbeatNode?.isHeld == true else { continue }
-            post(contender, .nodeMissing(name), of: contenders[contender].entry)
-        }
-        let rest = provenNodes.filter { $0 != name }
-        if !rest.isEmpty { prove(rest, number) }
     }
 
     private mutating func expireRequests(_ number: Int) {

@@ -9,6 +9,7 @@ struct World {
     enum ScheduledEvent: Hashable {
         case deliver(Link)
         case maintainSession(client: Int)
+        case renewLease(client: Int)
         case backgroundRequest(client: Int)
         case reconnect(client: Int, attempt: Int)
         case paused(contender: Int, entry: Int, step: Int)
@@ -103,6 +104,7 @@ struct World {
     }
 
     var now: Int64 { model.now }
+    var uptime: Uptime { Uptime(milliseconds: now) }
 
     mutating func nextNumber() -> Int {
         lastNumber += 1
@@ -155,17 +157,17 @@ struct World {
     mutating func advance(to end: Int64) {
         while !checker.isDecided {
             schedule()
-            let due = min(eventQueue.nextDue ?? .max, model.nextDue)
+            let modelDue = model.nextDue
+            let due = min(eventQueue.nextDue ?? .max, modelDue)
             guard due <= end else { break }
             model.pingDelay = random.lateness(setting.pingLateness)
             model.pingResponseDelay = random.lateness(setting.relayLateness)
-            if model.nextDue <= due {
+            if modelDue <= due {
                 model.advance(to: due)
             } else if let (due, item) = eventQueue.removeFirst() {
                 model.advance(to: due)
                 perform(item)
             }
-            watchLeases()
             observe()
         }
         guard !checker.isDecided else { return }
@@ -232,6 +234,7 @@ struct World {
                 receive(packet, onExternal: connection)
             }
         case .maintainSession(let client): maintainSession(client)
+        case .renewLease(let client): renewLease(client)
         case .backgroundRequest(let client): sendBackgroundRequest(client)
         case .reconnect(let client, let attempt): reconnect(client, attempt)
         case .paused(let contender, let entry, let step): post(contender, .paused(step: step), of: entry)
@@ -259,7 +262,7 @@ struct World {
 /// Switches that each disable one safety mechanism. A mutation test enables one bug at a time.
 struct SimulationBugs: Hashable, Sendable {
     var queue = InjectedBugs.none
-    var lease = LeaseClock<SimulatedInstant>.InjectedBugs.none
+    var lease = LeaseClock<Uptime>.InjectedBugs.none
     var fastPath = UncontendedFastPath.InjectedBugs()
     /// A contender reuses its UUID in the next session.
     var reusesUUID = false
