@@ -13,6 +13,7 @@ let isPortable = true
 
 /// The tests to build. `all` adds the slow tests with real servers. So does `integration`, which also omits the unit
 /// tests that do not depend on the transports, so that CI compiles them only once.
+/// `thorough` builds the same tests as the default. All three run the costly searches in full; see `TestSelection`.
 let testSelection = Context.environment["ZOOKEEPER_LOCKS_TESTS"]
 let includesSlowTests = testSelection == "all" || testSelection == "integration"
 
@@ -282,7 +283,9 @@ if !isPortable {
         ),
         .testTarget(
             name: "ZklockTests",
-            dependencies: ["zklock", "_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser],
+            dependencies: [
+                "zklock", "TestSupport", "_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser,
+            ],
             swiftSettings: settings
         ),
         // Tests with real servers and real processes.

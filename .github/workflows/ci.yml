@@ -50,7 +50,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
       - run: .ci/run unit
-      - run: ZOOKEEPER_LOCKS_TRANSPORTS=all swift test -debug-info-format none
+      - run: ZOOKEEPER_LOCKS_TESTS=thorough ZOOKEEPER_LOCKS_TRANSPORTS=all swift test -debug-info-format none
 
   # The oldest supported compiler.
   swift-6-2:

@@ -183,7 +183,7 @@ struct FairnessCheckerTests {
     }
 
     /// The checker must not compare every pair of turns.
-    @Test(.cpuBound) func longHistoryIsCheckedQuickly() {
+    @Test(.costly, .cpuBound) func longHistoryIsCheckedQuickly() {
         expectLinearCost(upTo: 50_000, checkFairHistory)
     }
 

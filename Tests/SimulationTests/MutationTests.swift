@@ -6,7 +6,7 @@ extension SimulationTests {
     /// Injects one bug at a time and checks that a schedule detects it. Without the bug, the same schedules must find
     /// no violation.
     @Suite(.serialized) struct MutationTests {
-        @Test(arguments: Budget.mutation.map { [$0] } ?? Mutation.allCases) func injectedBugIsDetected(
+        @Test(.costlySearch, arguments: Budget.mutation.map { [$0] } ?? Mutation.allCases) func injectedBugIsDetected(
             mutation: Mutation
         ) async {
             var runner = ScheduleRunner(injectedBugs: mutation.injectedBugs) { mutation.setting(seed: $0) }

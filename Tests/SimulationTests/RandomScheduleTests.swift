@@ -17,7 +17,7 @@ extension SimulationTests {
                 let kinds = Budget.profile == nil ? Profile.allCases.count : 1
                 runner.end = start + .seconds(minutes * 60 / kinds)
             }
-            let summary = await runner.run(Budget.seeds ?? 1..<UInt64(1 + profile.schedules))
+            let summary = await runner.run(Budget.seeds ?? 1..<UInt64(1 + (Budget.isQuick ? 1 : profile.schedules)))
             print(
                 "\(profile.rawValue): \(summary.schedules) schedules, \(summary.grants) grants (\(summary.grantsWithoutList) without a listing),",
                 "\(summary.watchesJoined) watches shared, \(summary.sessionsEnded) sessions lost,",
@@ -35,6 +35,8 @@ extension SimulationTests {
             #expect(summary.grants > summary.schedules)
             // This happens once in thousands of schedules, but even a small sample may contain one.
             #expect(summary.outsideGuarantee <= 1 + summary.schedules / 1000)
+            // A single schedule need not reach the situations below.
+            if Budget.isQuick { return }
             if profile == .shared { #expect(summary.watchesJoined > summary.schedules) }
             if profile == .alone { #expect(summary.grantsWithoutList > summary.schedules) }
             for situation in FailoverSituation.allCases where profile == .failover {

@@ -163,7 +163,9 @@ extension SimulationTests {
             }
         }
 
-        @Test(arguments: Mutation.allCases) func injectedBugCausesDetectedDeadlock(mutation: Mutation) async throws {
+        @Test(.costlySearch, arguments: Mutation.allCases) func injectedBugCausesDetectedDeadlock(mutation: Mutation)
+            async throws
+        {
             let seeds = Budget.seeds ?? 1..<2001
             let summary = await run(seeds) { mutation.setting(seed: $0) }
             let failure = try #require(

@@ -69,7 +69,7 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test(arguments: [(3, 7), (7, 3), (5, 2), (2, 5)])
+    @Test(arguments: TestSelection.sample(oneIn: 4, of: [(3, 7), (7, 3), (5, 2), (2, 5)]))
     func heldPermitsNeverExceedLimitOfEitherVersion(old: Int, new: Int) async throws {
         let ensemble = MemoryEnsemble()
         let checker = PermitChecker(old: old, new: new)

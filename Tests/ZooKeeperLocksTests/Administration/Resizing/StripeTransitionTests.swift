@@ -61,7 +61,7 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test(arguments: [(3, 8), (8, 3), (1, 5)])
+    @Test(arguments: TestSelection.sample(oneIn: 3, of: [(3, 8), (8, 3), (1, 5)]))
     func keysStayMutuallyExclusiveDuringResize(old: Int, new: Int) async throws {
         let ensemble = MemoryEnsemble()
         let checker = ExclusionChecker()

@@ -6,7 +6,7 @@ import _ZooKeeperMutex
 @testable import ZooKeeperLocks
 
 /// Loses each write of a recipe, and executes it late before each of the client's next 30 requests. Scheduled jobs are
-/// not included, because they depend on a clock.
+/// not included, because they depend on a clock. The quick tests try only the two shortest delays.
 @Suite(.lightweight) struct LateWriteSweepTests {
     enum Recipe: CaseIterable {
         case lock, contendedLock, readLock, election, turns, downgrade, semaphore, multiLock, key, keys, stripes,
@@ -50,10 +50,11 @@ import _ZooKeeperMutex
 
     @Test(arguments: Recipe.allCases) func lateWriteNeitherFailsTheCallNorLeavesAZnode(recipe: Recipe) async throws {
         var (write, delay, runs) = (0, 0, 0)
+        let longestDelay = TestSelection.size(30, quick: 1)
         while case let progress = try await run(recipe, losing: write, for: delay), progress.lost != nil {
             runs += 1
             // A recipe that polls sends any number of requests.
-            (write, delay) = min(progress.laterRequests, 30) > delay ? (write, delay + 1) : (write + 1, 0)
+            (write, delay) = min(progress.laterRequests, longestDelay) > delay ? (write, delay + 1) : (write + 1, 0)
         }
         #expect(write >= 2 && runs > write)
     }

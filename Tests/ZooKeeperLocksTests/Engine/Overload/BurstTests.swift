@@ -28,7 +28,7 @@ import ZooKeeper
         }
     }
 
-    @Test func holderInAClientWithALargeBacklogDefersItsWatchLonger() async throws {
+    @Test(.costly) func holderInAClientWithALargeBacklogDefersItsWatchLonger() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             let services = try #require(await client.lock("/held").withLock { $0.contender.session }).services
             try await client.ensureExists(NodePath("/held"), mode: .persistent)

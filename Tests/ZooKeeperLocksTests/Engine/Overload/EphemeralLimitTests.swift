@@ -257,7 +257,7 @@ import ZooKeeperTestKit
 
     // MARK: Batch claims
 
-    @Test func largeClaimNeedsRoomOnlyForTheItemsThatItGets() async throws {
+    @Test(.costly) func largeClaimNeedsRoomOnlyForTheItemsThatItGets() async throws {
         var configuration = configuration
         configuration.maximumEphemeralBytes = 56_000
         try await ensemble.with(configuration) { client in

@@ -58,7 +58,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func lockUnderAnotherParentPassesABacklog() async throws {
+    @Test(.costly) func lockUnderAnotherParentPassesABacklog() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             let (services, backlog) = (try await services(of: client), Recorder<Int>())
             try await client.ensureExists(NodePath("/settings"), mode: .persistent)
@@ -96,7 +96,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func interleavedWaitersOfTwoClientsStayWithinTheirWatches() async throws {
+    @Test(.costly) func interleavedWaitersOfTwoClientsStayWithinTheirWatches() async throws {
         let configuration = configuration(limit: 2_080_000)
         try await ensemble.with(configuration) { client in
             try await ensemble.with(configuration) { peer in

@@ -34,7 +34,7 @@ import ZooKeeperTestKit
     private static let items = (0..<12).map { "item-\($0)" }
 
     /// Even-numbered seeds never interrupt a claim, so their attempt counts can be checked exactly.
-    @Test(arguments: RandomSeeds.of("BATCH", count: 12))
+    @Test(arguments: RandomSeeds.of("BATCH", count: TestSelection.size(12, quick: 2)))
     func claimsStayExclusiveAndUnfinishedAttemptsAreCounted(_ seed: UInt64) async throws {
         let ensemble = MemoryEnsemble()
         let history = Recorder<CompletedClaim>()
@@ -211,7 +211,7 @@ import ZooKeeperTestKit
     }
 
     /// Items are released a few hundred at a time, and a failed claim waits up to one second for this cleanup.
-    @Test func failedLargeClaimLeavesNoClaimZnodes() async throws {
+    @Test(.costly) func failedLargeClaimLeavesNoClaimZnodes() async throws {
         try await MemoryEnsemble().with { client in
             let items = (0...800).map(String.init)
             try await client.ensureExists(NodePath("/jobs/attempts"))

@@ -12,7 +12,7 @@ struct MultiLockExpiryTests {
     ///
     /// The test runs in its own process because a hundred contenders that keep rejoining the queue would saturate the
     /// threads that all clients in a process share.
-    @Test(.runsInOwnProcess) func waitersSurviveRepeatedSessionExpiry() async {
+    @Test(.costly, .runsInOwnProcess) func waitersSurviveRepeatedSessionExpiry() async {
         await #expect(processExitsWith: .success) { try await Self.expireSessionsWhileContendersWait() }
     }
 

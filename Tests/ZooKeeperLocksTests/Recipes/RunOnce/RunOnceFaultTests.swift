@@ -36,7 +36,7 @@ import ZooKeeperTestKit
     private static let callers = 10
     private static let generations = 6
 
-    @Test(arguments: RandomSeeds.of("ONCE", count: 10))
+    @Test(arguments: RandomSeeds.of("ONCE", count: TestSelection.size(10, quick: 2)))
     func everyGenerationHasOneResult(_ seed: UInt64) async throws {
         let ensemble = MemoryEnsemble()
         var clients: [ZooKeeperClient] = []

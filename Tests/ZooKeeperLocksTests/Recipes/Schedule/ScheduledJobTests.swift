@@ -54,7 +54,9 @@ import MetricsTestKit
     @Test func skewedInstancesCompleteEveryPeriodExactlyOnceDespiteFaults() async throws {
         let (attempts, completions, running) = (Recorder<Int>(), Recorder<Int>(), TestSupport.Counter())
         let (observer, nodes) = (try await ensemble.connect(), ["schedule", "schedule-control", "schedule-history"])
-        try await run(from: 15, to: 200 * 60 + 29, offsets: [0, 7.5, 15, 22.5, 30]) { period, _, client in
+        let periods = TestSelection.size(200, quick: 20)
+        let end = Double(periods * 60 + 29)
+        try await run(from: 15, to: end, offsets: [0, 7.5, 15, 22.5, 30]) { period, _, client in
             #expect(running.add() == 1)
             defer { running.add(-1) }
             let isFirstAttempt = !attempts.all.contains(period)
@@ -67,8 +69,8 @@ import MetricsTestKit
             }
             completions.append(period)
         }
-        #expect(completions.all == (1...200).map { $0 * 60 })
-        #expect(attempts.all.count == 220)
+        #expect(completions.all == (1...periods).map { $0 * 60 })
+        #expect(attempts.all.count == periods + periods / 10)
         #expect(try await observer.children(path).sorted() == nodes)
         for node in nodes { #expect(try await observer.children(path.appending(node)) == []) }
         await observer.close()

@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import ZooKeeper
@@ -8,7 +9,7 @@ import Testing
     private static let latencies = [0.005, 0.12]
     /// The guaranteed pause of 3 s, and the election that it can cause.
     private static let outage = 3.75
-    private static let idleTimes = Array(stride(from: 0.5, to: 13, by: 0.27))
+    private static let idleTimes = TestSelection.sample(oneIn: 4, of: stride(from: 0.5, to: 13, by: 0.27))
 
     /// Once a grant is 1/8 of the session timeout old, it survives a pause of 1/4 of the timeout. Before that, a grant
     /// of a free lock survives a pause of 1/10.
@@ -112,7 +113,7 @@ import Testing
     {
         let begin = simulation.now
         defer { simulation.advance(until: begin + seconds) }
-        return stride(from: 0, to: seconds, by: 0.03).filter { delay in
+        return TestSelection.sample(oneIn: 10, of: stride(from: 0, to: seconds, by: 0.03)).filter { delay in
             simulation.advance(until: begin + delay)
             var stalled = simulation
             stalled.pauseServers(for: pause)

@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import ZooKeeper
@@ -213,7 +214,7 @@ import Testing
         #expect(harness.admitted == Array(0..<120))
     }
 
-    @Test(arguments: 0..<40)
+    @Test(arguments: 0..<UInt64(TestSelection.size(40, quick: 3)))
     func randomCallsStayWithinTheLimitKeepTheirOrderAndAllEnd(seed: UInt64) {
         var state = seed
         func random(_ count: Int) -> Int {
