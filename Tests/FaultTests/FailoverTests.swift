@@ -149,10 +149,6 @@ extension FaultTests {
                         _ = await first(of: states) { $0 == .suspended }
                         let session = try #require(client.keeper.currentSession)
                         #expect(session.transport.network?.departure?.reason == .stalled)
-                        // The heartbeats end with the clean-up, which no event reports.
-                        while session.core.withLock({ $0.lease.monitoredNodes.count }) > 0 {
-                            try await Task.sleep(for: .milliseconds(10))
-                        }
                     }
                 }
             }

@@ -1,16 +1,17 @@
-import _ZooKeeperMutex
-
 extension ZooKeeperClient {
     /// How long the client has been disconnected, or has had requests pending without any response.
-    package var silence: Duration {
-        let start =
-            keeper.broadcast.disconnectedSince ?? keeper.currentSession?.core.withLock(\.requests.unansweredSince)
-        return start.map { .now - $0 } ?? .zero
-    }
+    package var silence: Duration { keeper.silenceClock.length(at: .now) }
 
-    /// Whether the client is connected to a server that responds. The limit is below the second for which a lock call
-    /// waits for its cleanup, so that a call which has timed out detects a silent server by itself.
-    package var isServerResponding: Bool { state == .connected && silence < .milliseconds(500) }
+    /// Whether the client is connected to a server that responds.
+    package var isServerResponding: Bool { !hasOutage(within: .zero) }
+
+    /// Returns whether an outage explains why a call has failed, even if the servers have just started to respond again.
+    ///
+    /// - Parameter period: How long the call has waited. Pass `nil` if it failed because of the client's backlog, which
+    ///   can be older than the call.
+    package func hasOutage(within period: Duration?) -> Bool {
+        state != .connected || keeper.silenceClock.showsOutage(within: period ?? .seconds(3600), at: .now)
+    }
 
     /// Returns the description of a timeout, followed by the reasons why the servers are unavailable, if any are known.
     package func explaining(_ timeout: String) -> String { keeper.outages.explaining(timeout) }

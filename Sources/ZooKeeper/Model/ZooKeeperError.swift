@@ -65,6 +65,8 @@ public struct ZooKeeperError: Error, Hashable, Sendable {
         case backlog
         /// The call needs more room than the session can ever have.
         case tooLarge
+        /// The client has reached a limit because the servers were not responding.
+        case outage
     }
 
     /// Creates an error.

@@ -44,7 +44,6 @@ struct RequestTable {
 
     private var slots = SlotArray<Slot>()
     var backlog = RequestBacklog()
-    private var silenceStart = Uptime.origin
 
     /// The sum of the requests' ``Request/bufferedSize``.
     private var size = 0
@@ -54,14 +53,8 @@ struct RequestTable {
     /// Whether the requests may exceed a server's receive window, which starts at 64 KiB on Linux.
     var mayFillWindow: Bool { size - count * (Request.overhead - Request.headerSize) > 48 << 10 }
 
-    /// The time since which requests have been pending without any response, or `nil` if none is pending.
-    var unansweredSince: Uptime? { count > 0 ? silenceStart : nil }
-
-    mutating func recordResponse(at time: Uptime) { silenceStart = time }
-
     mutating func reserve() -> RequestID {
-        if count == 0 { silenceStart = .now }
-        return RequestID(key: slots.insert(.reserved))
+        RequestID(key: slots.insert(.reserved))
     }
 
     /// Stores the request in its reserved slot and returns `true`. If the request was already cancelled, frees the slot
@@ -78,7 +71,6 @@ struct RequestTable {
 
     /// Adds a request that cannot be cancelled.
     mutating func insert(_ entry: Entry) -> RequestID {
-        if count == 0 { silenceStart = entry.details.start }
         size += Int(entry.details.size)
         return RequestID(key: slots.insert(.waiting(entry)))
     }

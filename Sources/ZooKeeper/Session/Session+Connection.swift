@@ -41,16 +41,14 @@ extension Session {
         case .connected(let id, let timeout, let server):
             guard timeout > .zero else { return end(.notZooKeeper) }
             guard timeout <= Self.maximumTimeout else { return rejectTimeout(timeout) }
-            core.withLock { core in
-                core.handshakes += 1
-                core.lease.silenceStart = .now
-            }
+            core.withLock { $0.handshakes += 1 }
             if let epoch = markConnected(id: id, timeout: timeout, server: server) { notify(.connected(epoch: epoch)) }
         case .disconnected:
             let wasConnected = core.withLock { core in
                 guard core.connectionStatus == .connected else { return false }
                 core.connectionStatus = .suspended
                 core.server = nil
+                core.silence.expectResponse(at: .now)
                 core.lease.clock.disconnected()
                 core.watches.connectionChanged()
                 scheduleRenewal(&core)

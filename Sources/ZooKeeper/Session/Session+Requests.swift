@@ -23,10 +23,9 @@ extension Session {
                 return .rejected(RequestFailure(code, wasNeverSent: true))
             }
             let isSent = core.connectionStatus == .connected && !core.requests.backlog.parksRequests
-            let id = core.requests.insert(
-                RequestTable.Entry(
-                    completion: .handler(handler), details: .init(request, deadline: deadline, isSent: isSent)))
-            return self.admit(request, id, deadline, isSent, &core)
+            let details = RequestTable.Details(request, deadline: deadline, isSent: isSent)
+            let id = core.requests.insert(RequestTable.Entry(completion: .handler(handler), details: details))
+            return self.admit(request, id, details, &core)
         }
         switch submission {
         case .sent(let id, let epoch): send(request, id, epoch: epoch)
@@ -53,11 +52,12 @@ extension Session {
     }
 
     private func admit(
-        _ request: Request, _ id: RequestID, _ deadline: Uptime, _ isSent: Bool, _ core: inout Core
+        _ request: Request, _ id: RequestID, _ details: RequestTable.Details, _ core: inout Core
     ) -> Submission {
-        armSweep(deadline, &core)
+        armSweep(details.deadline, &core)
+        core.silence.expectResponse(at: details.start)
         if !core.mayFillWindow { reportPendingSize(&core) }
-        if isSent { return .sent(id, epoch: core.epoch) }
+        if details.isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request))
         return .parked
     }
@@ -96,6 +96,8 @@ extension Session {
             let entry = RequestTable.Entry(
                 completion: .continuation(continuation), details: .init(request, deadline: deadline, isSent: isSent))
             guard core.requests.record(id, entry) else {
+                // An earlier response may have counted the reserved slot as a pending request.
+                if core.requests.count == 0 { core.recordResponse(at: entry.details.start) }
                 return .rejected(
                     RequestFailure(.cancelled), followers: request.watch.map { core.watches.withdraw($0) } ?? [])
             }
@@ -103,7 +105,7 @@ extension Session {
                 _ = core.requests.cancel(id)
                 return .rejected(RequestFailure(code, wasNeverSent: true))
             }
-            return self.admit(request, id, deadline, isSent, &core)
+            return self.admit(request, id, entry.details, &core)
         }
         switch submission {
         case .sent(let id, let epoch): send(request, id, epoch: epoch)
@@ -160,7 +162,7 @@ extension Session {
                 core.connectionStatus = .connected
                 core.server = server
                 core.epoch += 1
-                core.requests.recordResponse(at: .now)
+                core.recordResponse(at: .now)
                 core.lease.connected(timeout: timeout)
                 core.watches.connectionChanged()
                 // The handshake extends the lease only once a quorum write has succeeded. If any znodes are being
@@ -259,9 +261,9 @@ extension Session {
                     core.requests.backlog.parksRequests && isEvent && failure != .connectionLost
                     && core.connectionStatus == .connected && core.requests.backlog.beginResuming()
             }
-            core.lease.silenceStart = now
-            core.requests.recordResponse(at: now)
-            guard let details = core.requests.remove(id, completion: &completion) else { return nil }
+            let removed = core.requests.remove(id, completion: &completion)
+            if failure != .connectionLost || !isEvent { core.recordResponse(at: now) }
+            guard let details = removed else { return nil }
             if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
             if completion != nil, failure.map(\.isServerResponse) ?? true {
                 core.lease.recordResponse(
@@ -313,6 +315,10 @@ extension Session {
 }
 
 extension Session.Core {
+    fileprivate mutating func recordResponse(at now: Uptime) {
+        if case .connected = connectionStatus { silence.recordResponse(at: now, expectsMore: requests.count > 0) }
+    }
+
     /// Removes the parked requests, and returns those whose callers are still waiting, marked as sent. Call this until
     /// it returns none.
     fileprivate mutating func takeParked() -> [(id: RequestID, request: Request)] {

@@ -51,6 +51,7 @@ package final class Session: Sendable {
         /// What the transport knows of ``RequestTable/mayFillWindow``.
         var mayFillWindow = false
         var lease: LeaseRenewal
+        var silence: SilenceClock
         var shutdown: Shutdown?
         var ephemerals: EphemeralLedger
         var audit = AuditState()
@@ -92,6 +93,7 @@ package final class Session: Sendable {
         timeout: Duration,
         credentials: [Credential] = [],
         lease: LeaseSettings = LeaseSettings(),
+        silence: SilenceClock = SilenceClock(connectingAt: .now),
         ephemeralLimit: Int = defaultEphemeralLimit,
         logger: Logger,
         metrics: ClientMetrics? = nil,
@@ -111,7 +113,8 @@ package final class Session: Sendable {
         core = PthreadLocked(
             Core(
                 watches: WatchTable(prefixLength: prefixLength), timeout: timeout,
-                lease: LeaseRenewal(lease, timeout: timeout), ephemerals: EphemeralLedger(prefixLength: prefixLength)))
+                lease: LeaseRenewal(lease, timeout: timeout), silence: silence,
+                ephemerals: EphemeralLedger(prefixLength: prefixLength)))
         reference.session = self
         _ = observe { [reference] event in
             if let session = reference.session { observer(session, event) }
@@ -141,6 +144,8 @@ package final class Session: Sendable {
     package var id: Int64 { core.withLock { $0.id } }
     /// The session timeout: the requested value before the first connection, and the negotiated value afterwards.
     package var timeout: Duration { core.withLock { $0.timeout } }
+
+    var silenceClock: SilenceClock { core.withLock { $0.silence } }
 
     /// Whether a server has responded on the current connection or, while disconnected, on the most recent one.
     var hasReceivedResponse: Bool { core.withLock { !$0.lease.clock.activities.isEmpty } }
@@ -227,6 +232,7 @@ package final class Session: Sendable {
             guard condition(core) else { return nil }
             let awaitsReconnect = code == .closed && core.connectionStatus == .suspended
             core.connectionStatus = .ended(code)
+            core.silence.expectResponse(at: .now)
             if let sweep = core.sweep { TimerThread.shared.cancel(sweep.id) }
             core.sweep = nil
             if let timer = core.lease.timer { TimerThread.shared.cancel(timer.id) }

@@ -44,7 +44,12 @@ extension LockError {
     }
 
     private static func category(of error: ZooKeeperError) -> Category {
-        if let diagnosis = error.diagnosis { return diagnosis == .backlog ? .overloaded : .invalidUse }
+        switch error.diagnosis {
+        case .backlog: return .overloaded
+        case .tooLarge: return .invalidUse
+        case .outage: return .unavailable
+        case nil: break
+        }
         switch error.code {
         case .requestTimedOut: return .unavailable
         case .cancelled: return .cancelled

@@ -34,6 +34,8 @@ final class SessionKeeper: Sendable {
     let finished = Promise<Void>()
     private let rejectionProbe: RejectionProbe
     private let status: Status
+    /// The clock of the previous session, which the next one continues.
+    private let earlierSilence = PthreadLocked(SilenceClock(connectingAt: .now))
     private let connectResult = Promise<Result<Void, ZooKeeperError>>()
 
     init(
@@ -58,6 +60,7 @@ final class SessionKeeper: Sendable {
     var broadcast: StateBroadcast { status.broadcast }
     /// The session that requests are sent on, or `nil` if there is currently none.
     var currentSession: Session? { status.currentSession }
+    var silenceClock: SilenceClock { currentSession?.silenceClock ?? earlierSilence.withLock { $0 } }
     var waiterCount: Int { status.lifecycle.withLock { $0.waiterCount } }
 
     // MARK: Calls of the client
@@ -153,7 +156,8 @@ final class SessionKeeper: Sendable {
                 try Session(
                     over: transport, chroot: servers.chroot, timeout: configuration.sessionTimeout,
                     credentials: status.lifecycle.withLock { $0.credentialsForNewSession },
-                    lease: configuration.leaseSettings, ephemeralLimit: configuration.maximumEphemeralBytes,
+                    lease: configuration.leaseSettings, silence: silenceClock,
+                    ephemeralLimit: configuration.maximumEphemeralBytes,
                     logger: status.logger, metrics: metrics, mayCreateChroot: chroot.mayCreate,
                     createChrootParents: { [weak chroot] in
                         guard let chroot else { return .chrootMissing }
@@ -175,6 +179,7 @@ final class SessionKeeper: Sendable {
     private func sessionChanged(_ session: Session, _ event: Session.Event, attempt: Int) {
         if case .shuttingDown = event { return }
         if event != .suspended { rejectionProbe.stop() }
+        if case .ended = event, case let clock = session.silenceClock { earlierSilence.withLock { $0 = clock } }
         switch event {
         case .connected(let epoch):
             if epoch == 1, let warning = configuration.warning(forNegotiatedTimeout: session.timeout) {

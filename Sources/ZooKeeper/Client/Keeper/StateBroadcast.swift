@@ -4,7 +4,6 @@ import _ZooKeeperMutex
 final class StateBroadcast: Sendable {
     private struct Core {
         var state = SessionState.connecting
-        var disconnectedSince: Uptime? = .now
         var subscribers = SlotArray<AsyncStream<SessionState>.Continuation>()
     }
 
@@ -15,9 +14,6 @@ final class StateBroadcast: Sendable {
 
     var state: SessionState { core.withLock { $0.state } }
 
-    /// When the client was last connected, or was created; `nil` while it is connected.
-    var disconnectedSince: Uptime? { core.withLock { $0.disconnectedSince } }
-
     /// Publishes a state and returns whether the state changed.
     @discardableResult
     func publish(_ state: SessionState) -> Bool {
@@ -25,7 +21,6 @@ final class StateBroadcast: Sendable {
             guard core.state != .closed, core.state != state else { return nil }
             let last = core.state
             core.state = state
-            core.disconnectedSince = state == .connected ? nil : core.disconnectedSince ?? .now
             var subscribers: [AsyncStream<SessionState>.Continuation] = []
             core.subscribers.forEach { subscribers.append($1) }
             return (last, subscribers)

@@ -38,19 +38,24 @@ struct FailoverPolicy: Sendable {
     private var earliestProbe = Uptime.origin
     /// The start of the latest slow probe. A probe is slow if the session's own server responds before the probe commits.
     private var lastSlowProbe: Uptime?
+    private var lastMove: Uptime?
     private let jitter: Double
 
     /// - Parameter jitter: A random number in `0..<1`, which keeps the clients of one server from probing together.
     init(jitter: Double) { self.jitter = jitter }
 
-    /// - Parameter silence: The current silence, or `nil` if no heartbeat is waiting for a response.
+    /// - Parameter silence: The current silence, or `nil` if no request is waiting for a response.
     mutating func nextAction(at now: Uptime, during silence: Session.Silence?) -> Action {
         if case .idle = phase {
             guard let silence else { return .wait(until: nil) }
-            let due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
+            var due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
+            // A large request on a slow link stalls every connection. Unless a holder is at risk, let its retry finish.
+            if silence.deadline == nil, let lastMove { due = max(due, lastMove + silence.timeout / 2) }
             guard now >= due else { return .wait(until: due) }
             let isRetry = probe?.silence.start == silence.start
-            (phase, probe, earliestProbe) = (.connecting, (now, silence), now + silence.step / 2)
+            // The caller may notice a silence only at the next renewal, which must not postpone the move.
+            let start = isRetry ? now : min(now, max(due, silence.start + silence.step))
+            (phase, probe, earliestProbe) = (.connecting, (start, silence), now + silence.step / 2)
             return .openProbe(limit: silence.step, isRetry: isRetry)
         }
         guard let silence, silence.start == probe?.silence.start else { return closeNeedlessProbe() }
@@ -65,7 +70,7 @@ struct FailoverPolicy: Sendable {
             return .commitOnProbe
         case .committing(let start, _) where now < start + silence.step: return .wait(until: start + silence.step)
         case .confirmed:
-            phase = .finished
+            (phase, lastMove) = (.finished, now)
             return .move
         case .idle, .committing, .finished:
             phase = .idle

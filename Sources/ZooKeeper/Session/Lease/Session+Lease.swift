@@ -12,8 +12,10 @@ extension Session {
 
     package var leaseValidity: LeaseValidity { core.withLock { $0.lease.validity } }
 
-    /// The current silence, or `nil` if no heartbeat is waiting for a response on an established connection.
-    var silence: Silence? { core.withLock { $0.connectionStatus == .connected ? $0.lease.silence : nil } }
+    /// The current silence, or `nil` if no request is waiting for a response on an established connection.
+    var silence: Silence? {
+        core.withLock { $0.connectionStatus == .connected ? $0.silence.start.map($0.lease.silence) : nil }
+    }
 
     /// Returns the instant until which the session is guaranteed to exist, or `nil` if no quorum write has established
     /// that yet.

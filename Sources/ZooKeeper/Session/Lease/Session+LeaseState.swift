@@ -40,7 +40,7 @@ extension Session {
         }
     }
 
-    /// A period without any response, during which a heartbeat is in flight.
+    /// A period without any response, during which a request is in flight.
     struct Silence: Hashable, Sendable {
         var start: Uptime
         /// When the first holder must stop, if there is one.
@@ -122,8 +122,6 @@ extension Session {
         var lastRequestTime: Uptime?
         /// When the most recent heartbeat was requested.
         var lastHeartbeat: Uptime?
-        /// When the latest response arrived or the heartbeat in flight was sent, whichever is later.
-        var silenceStart = Uptime.origin
         /// The start of the latest gap that exceeded ``LeaseIntervals/longestGap``.
         private var gapStart: Uptime?
         var isHeartbeatInFlight = false
@@ -167,10 +165,9 @@ extension Session {
                 isExtensible: gapStart.map { clock.base ?? $0 > $0 } ?? true)
         }
 
-        var silence: Silence? {
-            guard isHeartbeatInFlight else { return nil }
+        func silence(since start: Uptime) -> Silence {
             let extraMargin = intervals.holderMargin - intervals.stopMargin
-            return Silence(start: silenceStart, deadline: deadline.map { $0 - extraMargin }, timeout: clock.timeout)
+            return Silence(start: start, deadline: deadline.map { $0 - extraMargin }, timeout: clock.timeout)
         }
 
         var anyParent: NodePath {
@@ -221,7 +218,7 @@ extension Session {
             guard monitoredNodes.count > 0 else { return false }
             lastHeartbeat = now
             guard !isHeartbeatInFlight else { return false }
-            (isHeartbeatInFlight, silenceStart) = (true, now)
+            isHeartbeatInFlight = true
             return true
         }
 

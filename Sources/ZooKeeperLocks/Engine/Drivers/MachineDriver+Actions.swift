@@ -32,13 +32,7 @@ extension MachineDriver {
             let delay = reason == .timedOut ? ticket.reservation?.delay : nil
             finishWait(.exited(.init(reason: reason, ahead: ahead, path: path, admissionDelay: delay)))
         }
-        guard let contender else { return }
-        let entry = withCore { core in
-            core.isCleanupOverdue = core.entry != nil
-            return core.entry
-        }
-        if let entry { entry.services.leftovers.post(.cleanupBegan, in: entry.session) }
-        contender.resumeReleaseWaiters()
+        contender?.resumeReleaseWaiters()
     }
 
     /// Prepares to pass the lock to a successor in the same session, which then need not wait for the server's response.

@@ -98,18 +98,17 @@ extension MachineDriver {
         var (watches, listWatches, deferredWork) = (
             InlineBag<WatchID>(), [Int: WatchID](), InlineBag<DeferredWork.ID>()
         )
-        let (contender, entry, observer, wasOverdue) = withCore { core in
+        let (contender, entry, observer) = withCore { core in
             swap(&watches, &core.watches)
             swap(&listWatches, &core.listWatches)
             swap(&deferredWork, &core.deferredWork)
-            return (core.contender.take(), core.entry.take(), core.observer.take(), core.isCleanupOverdue)
+            return (core.contender.take(), core.entry.take(), core.observer.take())
         }
         if lockQueue.policy.claim == .write { contender?.completeDowngrade(.failure(RequestFailure(.noNode))) }
         contender?.resumeReleaseWaiters()
         // Remove the watches so that they do not accumulate. A predecessor's znode can exist for a long time while many
         // contenders join and leave behind it.
         guard let session = entry?.session else { return }
-        if wasOverdue { session.services.leftovers.post(.cleanupEnded, in: session) }
         watches.forEach { session.unsubscribe(from: $0) }
         for watch in listWatches.values { session.unsubscribe(from: watch) }
         deferredWork.forEach { entry?.services.deferredWork.cancel($0) }

@@ -75,8 +75,6 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// Whether the transaction that created the contender's znodes also used up the next sequence number of the first
     /// queue.
     var usedExtraSequenceNumber = false
-    /// Whether the caller has been resumed, although the contender has not left its queues yet.
-    var isCleanupOverdue = false
     var isBusy = false
     /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.
     var hasFinishedWait = false

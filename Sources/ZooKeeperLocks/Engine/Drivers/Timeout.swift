@@ -9,15 +9,19 @@ struct Timeout {
     /// Whether the call found the lock held at some point.
     var wasBlocked = false
     var delay: AdmissionDelay?
+    /// How long the call has waited.
+    var length: Duration? = .zero
 
     /// Returns the error for a call that was prepared to wait for other contenders.
     func error(of client: ZooKeeperClient) -> LockError {
-        let isResponding = client.isServerResponding
+        let isResponding = !client.hasOutage(within: length)
         var (ahead, isBusy) = (ahead, wasBlocked && ahead != nil)
         if case .contenders(let count) = delay, isResponding, !isBusy { (ahead, isBusy) = (ahead ?? count, true) }
         if case .noRoom(let failure) = delay, ahead == nil {
-            return client.behavior.error(
-                forTimeout: .timeout(causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail))
+            var error = ZooKeeperError.timeout(
+                causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail)
+            if !isResponding { error.diagnosis = .outage }
+            return client.behavior.error(forTimeout: error)
         }
         // With no contender ahead, the wait was for a quorum write.
         if ahead ?? 0 == 0, let obstacle = client.timeoutError(operation: "acquire", path: path) {
@@ -40,7 +44,7 @@ struct Timeout {
     }
 
     private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
-        let isBacklog = isResponding && delay != nil
+        let isBacklog = isResponding && delay != nil && !client.hasOutage(within: nil)
         var error = ZooKeeperError.timeout(
             causedBy: .requestTimedOut, operation: "acquire", path: path,
             detail: isBacklog
@@ -56,6 +60,9 @@ struct Timeout {
     }
 
     static let backlogDetail = "this client has a backlog of lock calls; reduce its load, or add instances"
+    static let outageLimitDetail =
+        "calls have reached maximumWaitingCalls while the servers did not respond; retry later, and check that the "
+        + "servers are reachable and have a quorum"
     private static let noResponse = "no response in time"
     private static let silenceDetail = noResponse + outageRemedy
     private static let outageRemedy = "; check that the servers are reachable and have a quorum, or allow more time"

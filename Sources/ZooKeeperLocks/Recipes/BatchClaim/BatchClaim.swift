@@ -160,7 +160,8 @@ public struct BatchClaim: Sendable {
         defer { admission.end(with: result) }
         func explained(_ failure: RequestFailure) -> RequestFailure {
             var failure = failure
-            if failure.code == .requestTimedOut, client.isServerResponding, admission.reservation.current?.delay != nil
+            if failure.code == .requestTimedOut, !client.hasOutage(within: nil),
+                admission.reservation.current?.delay != nil
             {
                 failure.detail = Timeout.backlogDetail
             }

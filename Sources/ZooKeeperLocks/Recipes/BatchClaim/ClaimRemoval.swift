@@ -44,14 +44,6 @@ struct ClaimRemoval: Sendable {
 
     /// - Parameter done: Called once.
     func start(_ done: @escaping @Sendable () -> Void = {}) {
-        session.services.leftovers.post(.cleanupBegan, in: session)
-        attempt { [session] in
-            session.services.leftovers.post(.cleanupEnded, in: session)
-            done()
-        }
-    }
-
-    private func attempt(_ done: @escaping @Sendable () -> Void) {
         submit(paths.release(version, cleanly: cleanly), done)
     }
 
@@ -89,7 +81,7 @@ struct ClaimRemoval: Sendable {
             var next = self
             next.blockedAttempts += 1
             next.cleanly = blockedAttempts < Self.maximumBlockedAttempts
-            TimerThread.shared.schedule(at: .now + .milliseconds(20 << blockedAttempts)) { [next] in next.attempt(done)
+            TimerThread.shared.schedule(at: .now + .milliseconds(20 << blockedAttempts)) { [next] in next.start(done)
             }
         case (.connectionLost, _), (.requestTimedOut, _): submit(operations, done)
         case (let code, _) where code.isBusy:
@@ -119,7 +111,7 @@ extension ClaimRemoval {
                 return done()
             }
             if case .ended = session.connectionStatus { return done() }
-            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { retry.attempt(done) }
+            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { retry.start(done) }
         }
         session.submit(.exists(paths.claim, watch: nil), deadline: deadline) { result in
             guard case .success(.stat(let stat)) = result else { return ended(result, retry: self) }

@@ -42,8 +42,6 @@ final class LeftoverNodesDriver: Sendable {
         var nodes = LeftoverNodes<Completion>()
         fileprivate var session: Session?
         fileprivate var isObserving = false
-        /// Makes the session send heartbeats, whose silence starts a failover.
-        fileprivate var monitored: Session.MonitoredNodeID?
     }
 
     let state = Locked(State())
@@ -66,13 +64,7 @@ final class LeftoverNodesDriver: Sendable {
     private func post(_ event: LeftoverNodes<Completion>.Event) {
         let (actions, session) = state.withLock { state in
             if case .sessionEnded = event { state.session = nil }
-            let actions = state.nodes.handle(event)
-            if !state.nodes.hasWork {
-                if let monitored = state.monitored.take() { state.session?.stopMonitoring(monitored) }
-            } else if state.monitored == nil {
-                state.monitored = state.session?.startMonitoring(.root, onEnd: nil)
-            }
-            return (actions, state.session)
+            return (state.nodes.handle(event), state.session)
         }
         for action in actions {
             if case .finish(_, let completion, let result) = action { completion(result) }

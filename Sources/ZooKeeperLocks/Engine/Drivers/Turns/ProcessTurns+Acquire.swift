@@ -85,10 +85,11 @@ extension ProcessTurns {
             switch await wait.outcome(endsWithService: plan.endsWithService) {
             case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
             case .left(.timedOut, _) where plan.onlyIfAvailable: throw noResponseError()
-            case .left(.timedOut, let left): throw await timeoutError(behind: left, after: .init(behind: ahead))
+            case .left(.timedOut, let left):
+                throw await timeoutError(behind: left, after: .init(behind: ahead), timeout)
             case .left(let reason, _): throw error(reason)
             case .contenderExited(let reason, let contender):
-                throw await error(reason, contender, after: .init(behind: ahead))
+                throw await error(reason, contender, after: .init(behind: ahead), timeout)
             }
         } catch {
             throw plan.explaining(error)
@@ -131,8 +132,10 @@ extension ProcessTurns {
     }
 
     /// Returns the error for a task that timed out while other tasks in this process continue to wait.
-    @inline(never) private func timeoutError(behind localAhead: Int, after delay: AdmissionDelay?) async -> LockError {
-        var timeout = Timeout(path: lockQueue.path, delay: delay)
+    @inline(never) private func timeoutError(
+        behind localAhead: Int, after delay: AdmissionDelay?, _ length: Duration?
+    ) async -> LockError {
+        var timeout = Timeout(path: lockQueue.path, delay: delay, length: length)
         if let node = heldNode {
             let owner = Owner.current(
                 label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
@@ -164,14 +167,16 @@ extension ProcessTurns {
 
     /// Returns the error for a task whose contender failed to enter the queue or was withdrawn from it.
     @inline(never) private func error(
-        _ reason: QueueMachine.ExitReason, _ contender: Contender, after delay: AdmissionDelay?
+        _ reason: QueueMachine.ExitReason, _ contender: Contender, after delay: AdmissionDelay?, _ timeout: Duration?
     ) async -> LockError {
-        guard contender.exitInfo == nil else { return await contender.error(after: delay) }
+        guard contender.exitInfo == nil else { return await contender.error(after: delay, timeout: timeout) }
         // The lock was granted after the last task had stopped waiting.
         await contender.release()
         guard reason == .timedOut else { return error(reason) }
-        return Timeout(path: lockQueue.path, ahead: 0, wasBlocked: contender.driver.hasWaited, delay: delay)
-            .error(of: lockQueue.client)
+        return Timeout(
+            path: lockQueue.path, ahead: 0, wasBlocked: contender.driver.hasWaited, delay: delay, length: timeout
+        )
+        .error(of: lockQueue.client)
     }
 
     @inline(never) private func error(_ reason: QueueMachine.ExitReason) -> LockError {

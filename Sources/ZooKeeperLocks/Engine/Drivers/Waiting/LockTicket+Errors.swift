@@ -3,10 +3,12 @@ import ZooKeeper
 extension LockTicket {
     /// Returns the error for a wait that did not acquire the lock, without naming the holder.
     ///
-    /// - Parameter path: The path that `reason` applies to.
+    /// - Parameters:
+    ///   - path: The path that `reason` applies to.
+    ///   - timeout: The timeout of the caller, if it shares this ticket.
     @inline(never) func error(
         for reason: QueueMachine.ExitReason, at path: NodePath, ahead: Int? = nil, wasBlocked: Bool = false,
-        delay: AdmissionDelay?
+        delay: AdmissionDelay?, timeout: Duration? = nil
     ) -> LockError {
         switch reason {
         case .cancelled:
@@ -24,7 +26,10 @@ extension LockTicket {
         case .timedOut where plan.onlyIfAvailable:
             return Timeout(path: path, delay: delay).noResponseError(of: client)
         case .timedOut:
-            return Timeout(path: path, ahead: ahead, wasBlocked: wasBlocked, delay: delay).error(of: client)
+            return Timeout(
+                path: path, ahead: ahead, wasBlocked: wasBlocked, delay: delay, length: timeout ?? plan.timeout
+            )
+            .error(of: client)
         case .unavailable, .released:
             return .timedOut(path, ahead: ahead ?? 1, holder: nil)
         }

@@ -63,7 +63,9 @@ final class WaitingPlace: Sendable {
         if client.isShuttingDown || ServiceShutdown.hasBegun {
             throw .session(RequestFailure.shuttingDown.error(operation: operation, path: path))
         }
-        throw .session(ZooKeeperError(.tooManyWaitingCalls, operation: operation, path: path, detail: detail))
+        var error = ZooKeeperError(.tooManyWaitingCalls, operation: operation, path: path, detail: detail)
+        if client.hasOutage(within: nil) { (error.diagnosis, error.detail) = (.outage, Timeout.outageLimitDetail) }
+        throw .session(error)
     }
 
     /// Takes a place for requests that are sent without a queue, and so have no ``ObservedWait`` to count a rejection.
@@ -73,7 +75,9 @@ final class WaitingPlace: Sendable {
         do {
             return try take(for: recipe, at: path, depth: Nesting(of: client).depth, on: client)
         } catch {
-            if error.category == .overloaded { ObservedWait.recordRejection(in: metrics) }
+            if case .session(let cause) = error, cause.code == .tooManyWaitingCalls {
+                ObservedWait.recordRejection(in: metrics)
+            }
             throw error
         }
     }

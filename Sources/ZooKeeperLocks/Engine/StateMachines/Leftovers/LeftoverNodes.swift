@@ -44,8 +44,6 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         case abandoned(NodePath, Context, deletes: Bool = true)
         /// Delete this znode, and retry until it is deleted or the session ends. An orphan gets only one attempt.
         case discarded(NodePath, Context)
-        /// A contender or a batch is still waiting for its own requests to remove its znodes.
-        case cleanupBegan, cleanupEnded
         case connected
         case timerFired
         case paused
@@ -81,12 +79,8 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     private var unlisted: [NodePath] = []
     /// The number of quorum writes and listings in flight.
     private var searchCount = 0
-    /// Whether the latest search is more than the periodic write.
-    private var hasListings = false
     /// The deletes to retry, in their original order.
     private var retries: [Removal] = []
-    /// The number of unfinished removals, and of clean-ups that others are performing.
-    private var removalCount = 0
     private var hasTimer = false
     private var hasOverflowed = false
     private var end: RequestFailure?
@@ -97,17 +91,12 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
 
     init(capacity: Int = 16_384) { self.capacity = capacity }
 
-    /// Whether a znode may be blocking a queue. The session must then fail over early, as if it held a lock.
-    var hasWork: Bool { end == nil && (removalCount > 0 || !due.isEmpty || searchCount > 0 && hasListings) }
-
     mutating func handle(_ event: Event) -> [Action] {
         switch event {
         case .abandoned(let path, let context, let deletes):
             if end == nil { remember(path, context, deletes) }
             search()
         case .discarded(let node, let context): remove(node, context)
-        case .cleanupBegan: removalCount += 1
-        case .cleanupEnded: removalCount -= 1
         case .connected:
             retryDeletes()
             due = Set(requests.keys)
@@ -136,7 +125,6 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     // MARK: Deleting
 
     private mutating func remove(_ node: NodePath, _ context: Context?) {
-        removalCount += 1
         delete(Removal(node: node, context: context))
     }
 
@@ -169,7 +157,6 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
             orphans[parent]?.remove(name)
             if orphans[parent]?.isEmpty == true { orphans[parent] = nil }
         }
-        removalCount -= 1
         if let context = removal.context { actions.append(.finish(removal.node, context, result)) }
     }
 
@@ -199,7 +186,6 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     private mutating func search() {
         guard !requests.isEmpty else { return }
         if searchCount == 0 {
-            hasListings = !due.isEmpty
             (searchCount, unlisted, due) = (1, due.sorted { $0.string < $1.string }, [])
             actions.append(.send(.flush))
         }

@@ -107,25 +107,6 @@ import ZooKeeper
         #expect(bursts.count < 25 && bursts.max() == 128 && bursts.reduce(0, +) == 2002)
     }
 
-    @Test mutating func onlyPendingDeletesAndListingsCountAsWork() {
-        abandon("x")
-        #expect(nodes.hasWork)
-        list([])
-        send(.timerFired)
-        #expect(!nodes.hasWork)
-        respond()
-        send(.connected)
-        list(["x"])
-        fail(.connectionLost)
-        #expect(nodes.hasWork)
-        send(.cleanupBegan)
-        send(.paused)
-        respond()
-        #expect(nodes.hasWork)
-        send(.cleanupEnded)
-        #expect(!nodes.hasWork)
-    }
-
     @Test mutating func deniedDeleteOfAMissingZnodeLeavesNoOrphan() {
         discard("x")
         #expect(fail(.notAuthorized) + fail(.noNode) == ["exists", "finish /a/x: noNode"])
@@ -150,7 +131,7 @@ import ZooKeeper
         respond()
         #expect(send(.timerFired) + fail(.notAuthorized) + respond() == ["delete /a/x", "timer", "exists"])
         #expect(send(.timerFired) + respond() == ["delete /a/x", "timer"])
-        #expect(send(.timerFired) == [] && nodes.orphans.isEmpty && !nodes.hasWork)
+        #expect(send(.timerFired) == [] && nodes.orphans.isEmpty)
     }
 
     @Test mutating func endOfTheSessionFinishesEveryDelete() {
