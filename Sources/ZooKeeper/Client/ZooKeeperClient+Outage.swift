@@ -10,7 +10,7 @@ extension ZooKeeperClient {
     /// - Parameter period: How long the call has waited. Pass `nil` if it failed because of the client's backlog, which
     ///   can be older than the call.
     package func hasOutage(within period: Duration?) -> Bool {
-        state != .connected || keeper.silenceClock.showsOutage(within: period ?? .seconds(3600), at: .now)
+        state != .connected || keeper.silenceClock.showsOutage(within: period, at: .now)
     }
 
     /// Returns the description of a timeout, followed by the reasons why the servers are unavailable, if any are known.

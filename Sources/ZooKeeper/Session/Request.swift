@@ -109,3 +109,9 @@ package struct RequestFailure: Error, Hashable, Sendable {
 }
 
 package typealias RequestResult = Result<Reply, RequestFailure>
+
+/// The call that a request serves.
+package protocol RequestOwner: AnyObject, Sendable {
+    /// Whether the call no longer needs the request. The session reads this without holding its mutex.
+    var hasEnded: Bool { get }
+}

@@ -42,7 +42,9 @@ extension Session {
             guard timeout > .zero else { return end(.notZooKeeper) }
             guard timeout <= Self.maximumTimeout else { return rejectTimeout(timeout) }
             core.withLock { $0.handshakes += 1 }
-            if let epoch = markConnected(id: id, timeout: timeout, server: server) { notify(.connected(epoch: epoch)) }
+            guard let epoch = markConnected(id: id, timeout: timeout, server: server) else { return }
+            notify(.connected(epoch: epoch))
+            delegate?.sessionDidGainCapacity(self)
         case .disconnected:
             let wasConnected = core.withLock { core in
                 guard core.connectionStatus == .connected else { return false }

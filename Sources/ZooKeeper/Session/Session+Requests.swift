@@ -8,9 +8,12 @@ extension Session {
     ///
     /// Only a contender, which has reserved room, may create ephemeral znodes with this method. All other callers use
     /// ``submitCounted(_:ticket:deadline:handler:)``.
+    ///
+    /// - Parameter owner: If it ends while the request is parked, the request fails with `connectionLost` and is not sent.
     package func submit(
         _ request: Request,
         deadline: ContinuousClock.Instant,
+        owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         let deadline = Uptime(deadline)
@@ -25,10 +28,10 @@ extension Session {
             let isSent = core.connectionStatus == .connected && !core.requests.backlog.parksRequests
             let details = RequestTable.Details(request, deadline: deadline, isSent: isSent)
             let id = core.requests.insert(RequestTable.Entry(completion: .handler(handler), details: details))
-            return self.admit(request, id, details, &core)
+            return self.admit(request, id, owner, details, &core)
         }
         switch submission {
-        case .sent(let id, let epoch): send(request, id, epoch: epoch)
+        case .sent(let id, let epoch): send(request, id, owner, epoch: epoch)
         case .parked: break
         case .rejected(let failure, _): handler(.failure(failure))
         }
@@ -52,13 +55,14 @@ extension Session {
     }
 
     private func admit(
-        _ request: Request, _ id: RequestID, _ details: RequestTable.Details, _ core: inout Core
+        _ request: Request, _ id: RequestID, _ owner: (any RequestOwner)?, _ details: RequestTable.Details,
+        _ core: inout Core
     ) -> Submission {
         armSweep(details.deadline, &core)
         core.silence.expectResponse(at: details.start)
         if !core.mayFillWindow { reportPendingSize(&core) }
         if details.isSent { return .sent(id, epoch: core.epoch) }
-        core.parked.append((id, request))
+        core.parked.append((id, request, owner))
         return .parked
     }
 
@@ -105,10 +109,10 @@ extension Session {
                 _ = core.requests.cancel(id)
                 return .rejected(RequestFailure(code, wasNeverSent: true))
             }
-            return self.admit(request, id, entry.details, &core)
+            return self.admit(request, id, nil, entry.details, &core)
         }
         switch submission {
-        case .sent(let id, let epoch): send(request, id, epoch: epoch)
+        case .sent(let id, let epoch): send(request, id, nil, epoch: epoch)
         case .parked: break
         case .rejected(let failure, let followers):
             continuation.resume(returning: .failure(failure))
@@ -153,7 +157,7 @@ extension Session {
     /// - Returns: The connection's number, or `nil` if the session has ended or the connection was lost again.
     func markConnected(id: Int64, timeout: Duration, server: String?) -> UInt64? {
         while true {
-            let (parked, epoch) = core.withLock { core -> ([(id: RequestID, request: Request)], UInt64?) in
+            let (parked, epoch) = core.withLock { core -> ([Unsent], UInt64?) in
                 if case .ended = core.connectionStatus { return ([], nil) }
                 core.id = id
                 core.timeout = timeout
@@ -184,15 +188,20 @@ extension Session {
 
     /// Sends requests in order, and returns whether the transport is still usable. Call this only on the thread that
     /// delivers the transport's events.
-    private func send(_ parked: [(id: RequestID, request: Request)]) -> Bool {
-        for (index, (id, request)) in parked.enumerated() where !send(request, id, epoch: nil) {
+    private func send(_ parked: [Unsent]) -> Bool {
+        for (index, (id, request, owner)) in parked.enumerated() {
+            if owner?.hasEnded == true {
+                complete(id, .failure(TransportError(code: .connectionLost, mayBeExecuted: false)), isEvent: false)
+                continue
+            }
+            if send(request, id, owner, epoch: nil) { continue }
             // The session has ended or the connection was lost; the corresponding event will arrive on this same
             // thread. Keep these requests, which may include credentials, ahead of any submitted since.
             let followers = core.withLock { core in
                 let later = core.parked
                 core.parked = []
                 defer { core.parked += later }
-                return parked[index...].flatMap { requeue($0.request, $0.id, &core) }
+                return parked[index...].flatMap { requeue($0, &core) }
             }
             failSharedWatches(followers)
             return false
@@ -207,7 +216,7 @@ extension Session {
     /// - Parameter epoch: The number of the connection that the request is intended for, or `nil` if the request was
     ///   parked. In that case, the caller must park a rejected request itself.
     @discardableResult
-    private func send(_ request: Request, _ id: RequestID, epoch: UInt64?) -> Bool {
+    private func send(_ request: Request, _ id: RequestID, _ owner: (any RequestOwner)?, epoch: UInt64?) -> Bool {
         var epoch = epoch
         while let error = transport.submit(request, id) {
             let isLost = error.code == .connectionLost && !error.mayBeExecuted
@@ -222,7 +231,7 @@ extension Session {
                 // If the next connection is already open, it has flushed the parked requests and would never send this
                 // one, so retry on that connection instead of parking.
                 if core.connectionStatus == .connected, core.epoch != epoch { return (false, core.epoch, []) }
-                return (false, nil, requeue(request, id, &core))
+                return (false, nil, requeue((id, request, owner), &core))
             }
             failSharedWatches(followers)
             if hasEnded { complete(id, .failure(error), isEvent: false) }
@@ -236,9 +245,9 @@ extension Session {
     ///
     /// - Returns: If the request's caller has stopped waiting in the meantime, the handlers of the other subscribers
     ///   that relied on the request to set its watch.
-    private func requeue(_ request: Request, _ id: RequestID, _ core: inout Core) -> [WatchTable.ResponseHandler] {
-        if let watch = core.requests.removeAbandoned(id) { return core.watches.withdraw(watch) }
-        if core.requests.unmarkSent(id) { core.parked.append((id, request)) }
+    private func requeue(_ unsent: Unsent, _ core: inout Core) -> [WatchTable.ResponseHandler] {
+        if let watch = core.requests.removeAbandoned(unsent.id) { return core.watches.withdraw(watch) }
+        if core.requests.unmarkSent(unsent.id) { core.parked.append(unsent) }
         return []
     }
 
@@ -321,7 +330,7 @@ extension Session.Core {
 
     /// Removes the parked requests, and returns those whose callers are still waiting, marked as sent. Call this until
     /// it returns none.
-    fileprivate mutating func takeParked() -> [(id: RequestID, request: Request)] {
+    fileprivate mutating func takeParked() -> [Session.Unsent] {
         let waiting = parked.filter { requests.markSent($0.id) }
         parked = []
         if waiting.isEmpty { requests.backlog.finishResuming() }

@@ -31,10 +31,12 @@ package final class Session: Sendable {
         let delaysShutdown: Bool
     }
 
+    typealias Unsent = (id: RequestID, request: Request, owner: (any RequestOwner)?)
+
     struct Core {
         var requests = RequestTable()
         /// The requests that are waiting for a connection, in submission order. A transport rejects them until then.
-        var parked: [(id: RequestID, request: Request)] = []
+        var parked: [Unsent] = []
         var watches: WatchTable
         var connectionStatus = ConnectionStatus.connecting
         var epoch: UInt64 = 0
@@ -146,6 +148,7 @@ package final class Session: Sendable {
     package var timeout: Duration { core.withLock { $0.timeout } }
 
     var silenceClock: SilenceClock { core.withLock { $0.silence } }
+    package var hasRecentOutage: Bool { silenceClock.showsOutage(within: nil, at: .now) }
 
     /// Whether a server has responded on the current connection or, while disconnected, on the most recent one.
     var hasReceivedResponse: Bool { core.withLock { !$0.lease.clock.activities.isEmpty } }

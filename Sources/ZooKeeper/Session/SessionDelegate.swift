@@ -20,7 +20,8 @@ package protocol SessionDelegate: AnyObject, Sendable {
 
     // MARK: Called without that mutex
 
-    func sessionDidFreeRoom(_ session: Session)
+    /// Called when the session has freed room or has connected.
+    func sessionDidGainCapacity(_ session: Session)
     /// Called before the observers are notified.
     func sessionDidDisconnect(_ session: Session)
     /// Called before the observers are notified.
@@ -51,11 +52,15 @@ extension Session {
     ///
     /// - Parameter body: Receives the sizes of the ephemeral paths that no reservation covers and of the watches in use.
     package func withCapacity(
-        _ body: (_ countedBytes: Int, _ watchedBytes: Int, _ writeLatency: Duration?, _ timeout: Duration) -> Void
+        _ body: (
+            _ countedBytes: Int, _ watchedBytes: Int, _ writeLatency: Duration?, _ timeout: Duration,
+            _ isConnected: Bool
+        ) -> Void
     ) {
         core.withLock { core in
             if case .ended = core.connectionStatus { return }
-            body(core.ephemerals.bytes, core.watches.bytesInUse, core.writeLatency, core.timeout)
+            let isConnected = if case .connected = core.connectionStatus { true } else { false }
+            body(core.ephemerals.bytes, core.watches.bytesInUse, core.writeLatency, core.timeout, isConnected)
         }
     }
 }

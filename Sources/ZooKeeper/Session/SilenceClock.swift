@@ -27,11 +27,12 @@ struct SilenceClock: Sendable {
 
     /// Returns whether there is an outage now, or whether the latest one explains the failure of a wait that has lasted
     /// for `period`. It must have taken a considerable part of that wait, and more than has passed since it ended.
-    func showsOutage(within period: Duration, at now: Uptime) -> Bool {
+    func showsOutage(within period: Duration?, at now: Uptime) -> Bool {
         if length(at: now) >= Self.outageLength { return true }
         guard let lastOutage, lastOutage.length >= min((period ?? .zero) / 4, Self.maximumRecovery) else {
             return false
         }
-        return now - lastOutage.end < min(lastOutage.length, period / 2, Self.maximumRecovery)
+        return now - lastOutage.end
+            < min(lastOutage.length, period.map { $0 / 2 } ?? lastOutage.length, Self.maximumRecovery)
     }
 }

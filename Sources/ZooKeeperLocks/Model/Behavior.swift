@@ -34,8 +34,8 @@ struct Behavior {
     /// request timeout.
     var responseDeadline: ContinuousClock.Instant? { isV1 ? nil : .now + responseLimit }
 
-    /// How long a call that does not wait for other contenders waits for the servers. With zero, it must not send a
-    /// request, because the requests of many such calls would fill the queues when the servers are back.
+    /// How long a call that does not wait for other contenders waits for the servers. With zero, it fails without
+    /// sending a request.
     var responseLimit: Duration {
         guard !isV1 else { return client.configuration.requestTimeout }
         // A failover fits in the pause that a holder tolerates.

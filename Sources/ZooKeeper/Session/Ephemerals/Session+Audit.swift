@@ -47,7 +47,7 @@ extension Session {
             defer { core.audit = AuditState(nextStart: .now + pause) }
             return core.audit.waiters
         }
-        delegate?.sessionDidFreeRoom(self)
+        delegate?.sessionDidGainCapacity(self)
         for waiter in waiters { waiter() }
     }
 

@@ -95,7 +95,7 @@ extension Session {
                     guard let ticket, case .failure(let failure) = result, !failure.outcomeIsUnknown else { return }
                     _ = core.delegate?.draw(-drawn, from: ticket, countedBytes: core.ephemerals.bytes)
                 }
-                delegate?.sessionDidFreeRoom(self)
+                delegate?.sessionDidGainCapacity(self)
             }
         }
     }

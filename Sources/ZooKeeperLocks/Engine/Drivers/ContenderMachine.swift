@@ -6,6 +6,7 @@ protocol ContenderMachine: Sendable {
     associatedtype Action: Sendable
 
     var isEnded: Bool { get }
+    var exitReason: QueueMachine.ExitReason? { get }
     var hasWaited: Bool { get }
     var subscriptions: Subscriptions { get }
     /// Empty between events. The driver can store an emptied result here, so that the next event reuses its capacity.

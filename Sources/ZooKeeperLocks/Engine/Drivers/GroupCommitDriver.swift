@@ -7,7 +7,19 @@ final class GroupCommitDriver: Sendable {
 
     private struct Caller: Sendable {
         var timeout: Duration
+        var owner: (any RequestOwner)?
         var handler: Handler
+
+        var hasEnded: Bool { owner?.hasEnded == true }
+    }
+
+    /// Withdraws a parked transaction if any of its calls ends. The other writes are then sent separately.
+    private final class GroupOwner: RequestOwner {
+        private let members: [Member]
+
+        init(_ members: [Member]) { self.members = members }
+
+        var hasEnded: Bool { members.contains { $0.context.hasEnded } }
     }
 
     private typealias Member = GroupCommit<Caller>.Member
@@ -18,9 +30,14 @@ final class GroupCommitDriver: Sendable {
         machine = Locked(GroupCommit(window: window))
     }
 
-    /// - Parameter timeout: How long to wait for the response, once the write has been sent.
-    func submit(_ write: QueueWrite, in session: Session, timeout: Duration, handler: @escaping Handler) {
-        let member = Member(write: write, context: Caller(timeout: timeout, handler: handler))
+    /// - Parameters:
+    ///   - timeout: How long to wait for the response, once the write has been sent.
+    ///   - owner: If it ends while the write waits for its group or for a connection, the write fails and is not sent.
+    func submit(
+        _ write: QueueWrite, in session: Session, timeout: Duration, owner: (any RequestOwner)? = nil,
+        handler: @escaping Handler
+    ) {
+        let member = Member(write: write, context: Caller(timeout: timeout, owner: owner, handler: handler))
         switch machine.withLock({ $0.add(member) }) {
         case .sendAlone: send(member, in: session)
         case .send(let group): send(group, in: session)
@@ -34,22 +51,36 @@ final class GroupCommitDriver: Sendable {
     }
 
     private func send(_ member: Member, in session: Session) {
-        session.submit(member.write.request, deadline: .now + member.context.timeout) { [self] result in
+        session.submit(member.write.request, deadline: .now + member.context.timeout, owner: member.context.owner) {
+            [self] result in
             if let next = machine.withLock({ $0.completeRequest() }) { send(next, in: session) }
             member.context.handler(member.write.outcome(of: result))
         }
     }
 
     private func send(_ group: [Member], in session: Session) {
-        guard group.count > 1, let latest = group.last else {
-            for member in group { send(member, in: session) }
-            return
+        var (live, ended) = (group, [Member]())
+        live.removeAll { member in
+            guard member.context.hasEnded else { return false }
+            ended.append(member)
+            return true
         }
-        let writes = group.map(\.write)
-        session.submit(QueueWrite.transaction(writes), deadline: .now + latest.context.timeout) { [self] result in
+        if live.count > 1 {
+            sendTransaction(live, in: session)
+        } else if let member = live.first {
+            send(member, in: session)
+        } else if let next = machine.withLock({ $0.completeRequest() }) {
+            send(next, in: session)
+        }
+        for member in ended { member.context.handler(.failure(RequestFailure(.connectionLost, wasNeverSent: true))) }
+    }
+
+    private func sendTransaction(_ group: [Member], in session: Session) {
+        let (writes, deadline) = (group.map(\.write), ContinuousClock.now + group[0].context.timeout)
+        session.submit(QueueWrite.transaction(writes), deadline: deadline, owner: GroupOwner(group)) { [self] result in
             let (resolution, next) = machine.withLock { $0.completeTransaction(writes, result) }
             if case .resendSeparately = resolution {
-                for member in group { send(member, in: session) }
+                for member in group { send([member], in: session) }
             }
             // Keep the server busy while the handlers run.
             if let next { send(next, in: session) }

@@ -13,7 +13,9 @@ extension MachineDriver {
             if hasWaitingTask { core.contenderToResume = core.contender }
             return core.machine.isEnded
         }
-        if !isEnded { ticket.reservation?.advance(to: .settled) }
+        // A call that has failed keeps its share of the window until the servers respond. Otherwise, each would make room
+        // for another entry to a silent server.
+        if !isEnded, case .granted = outcome { ticket.reservation?.advance(to: .settled) }
     }
 
     /// Reports the contender's position, and lets the next call enter if this one has to wait in the queue.

@@ -20,7 +20,7 @@ extension MachineDriver {
     ) {
         for queue in 0..<queueCount { entry.services.writes.flush(path(ofQueue: queue), in: entry.session) }
         if access == .direct(createsPathAhead: true) { createPathsAhead(entry) }
-        entry.session.submit(request, deadline: deadline, handler: handler)
+        entry.session.submit(request, deadline: deadline, owner: entry, handler: handler)
     }
 
     /// Passes what an entry has shown about a queue to the session, and returns whether the contender is first in it.

@@ -58,7 +58,7 @@ extension QueueDriver {
             var handler: GroupCommitDriver.Handler = { entry.driver.created($0, .grouped(createsPath: false), entry) }
             if createsPath { handler = { entry.driver.created($0, .grouped(createsPath: true), entry) } }
             entry.services.writes.submit(
-                write, in: entry.session, timeout: client.configuration.requestTimeout, handler: handler)
+                write, in: entry.session, timeout: client.configuration.requestTimeout, owner: entry, handler: handler)
         case .direct:
             enterDirectly(write.request, access, entry) {
                 entry.driver.created(write.outcome(of: $0), access, entry)

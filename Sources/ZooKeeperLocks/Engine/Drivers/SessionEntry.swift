@@ -4,7 +4,7 @@ import ZooKeeper
 ///
 /// The closures for observers, watches and responses capture only this object, so they need no allocation of their own.
 /// This matters when thousands of contenders are waiting. Events from an entry that is no longer current are ignored.
-final class SessionEntry<Driver: MachineDriver>: Sendable {
+final class SessionEntry<Driver: MachineDriver>: RequestOwner {
     let driver: Driver
     let session: Session
     let services: SessionServices
@@ -12,6 +12,8 @@ final class SessionEntry<Driver: MachineDriver>: Sendable {
     init(_ driver: Driver, _ session: Session) {
         (self.driver, self.session, services) = (driver, session, session.services)
     }
+
+    var hasEnded: Bool { driver.withCore { $0.machine.exitReason != nil } }
 
     func post(_ event: Driver.Machine.Event) { driver.post(event, of: self) }
 }

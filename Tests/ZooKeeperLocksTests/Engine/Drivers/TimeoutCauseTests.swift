@@ -139,8 +139,8 @@ import _ZooKeeperMutex
                 try await client.batchClaim("/rows").claim(["a/b"], upTo: 1)
             }
             #expect(mistake?.category == .invalidUse)
-            // Only the first call has a request pending. More would fill the queues when the servers are back.
-            #expect(client.keeper.currentSession?.services.admission.state.withLock { $0.queue.calls.count } == 1)
+            // No call has a request pending, which would fill the queues when the servers are back.
+            #expect(client.keeper.currentSession?.services.admission.state.withLock { $0.queue.calls.count } == 0)
             try await ensemble.reconnect(client)
             _ = await first(of: client.states) { $0 == .connected }
             try await client.lock("/lock").withLock { _ in }

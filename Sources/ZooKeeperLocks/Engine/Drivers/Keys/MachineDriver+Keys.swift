@@ -41,7 +41,7 @@ extension MachineDriver {
     func createPathsAhead(_ entry: Entry) {
         for path in paths {
             let request = Request.create(path, data: lockQueue.parentData, mode: .container, acl: configuration.acl)
-            entry.session.submit(request, deadline: deadline) { _ in }
+            entry.session.submit(request, deadline: deadline, owner: entry) { _ in }
         }
     }
 

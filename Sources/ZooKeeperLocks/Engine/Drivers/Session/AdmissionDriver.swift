@@ -44,9 +44,10 @@ final class AdmissionDriver: Sendable {
 
     /// Runs `body` unless the session has ended.
     func withState(in session: Session, _ body: (inout State, AdmissionConditions) -> Void) {
-        session.withCapacity { counted, watched, latency, timeout in
+        session.withCapacity { counted, watched, latency, timeout, isConnected in
             let conditions = AdmissionConditions(
-                now: .now, countedBytes: counted, watchedBytes: watched, writeLatency: latency, sessionTimeout: timeout)
+                now: .now, countedBytes: counted, watchedBytes: watched, writeLatency: latency, sessionTimeout: timeout,
+                isConnected: isConnected)
             state.withLock { body(&$0, conditions) }
         }
     }
@@ -62,7 +63,7 @@ final class AdmissionDriver: Sendable {
             ticket = result.ticket
             guard result.verdict == .queued else { return }
             start.event = state.shutdownStage.map { .shuttingDown($0) }
-            start.needsUpdate = state.timer == nil || state.queue.window.hasRoom && !state.isAwaitingThread
+            start.needsUpdate = state.timer == nil || state.queue.isOpen(conditions) && !state.isAwaitingThread
         }
         return (Reservation(admission: self, session: session, ticket: ticket, bytes: demand.bytes), start)
     }
@@ -83,7 +84,7 @@ final class AdmissionDriver: Sendable {
             hasLargeBacklog.store(state.queue.queuedCount > 1_024, ordering: .relaxed)
             guard state.queue.queuedCount > 0 else { return }
             state.timer = state.timer ?? TimerThread.shared.schedule(at: .now + .seconds(1)) { self.refresh(session) }
-            guard !state.isAdmitting, state.queue.window.hasRoom else { return }
+            guard !state.isAdmitting, state.queue.isOpen(conditions) else { return }
             isAdmitting = immediately || !hasLargeBacklog.load(ordering: .relaxed)
             state.isAdmitting = isAdmitting
             needsTask =
@@ -115,12 +116,13 @@ final class AdmissionDriver: Sendable {
 
     private func refresh(_ session: Session) {
         var warning: (message: String, metadata: Logger.Metadata)?
-        let isConnected = session.connectionStatus == .connected
+        let hasOutage = session.hasRecentOutage
         withState(in: session) { state, conditions in
             let isOverdue = conditions.now - (state.queue.refresh() ?? conditions.now) >= .seconds(2)
             state.timer = nil
             // An outage is logged separately.
-            guard isOverdue, isConnected, state.nextWarning ?? conditions.now <= conditions.now else { return }
+            guard isOverdue, conditions.isConnected, !hasOutage, state.nextWarning ?? conditions.now <= conditions.now
+            else { return }
             (warning, state.nextWarning) = (state.queue.warning(conditions), conditions.now + .seconds(30))
         }
         if let warning { session.logger.report(.warning, "\(warning.message)", metadata: warning.metadata) }

@@ -37,7 +37,7 @@ extension SessionServices: SessionDelegate {
         admission.state.withLock { $0.queue.draw(bytes, from: reservation, countedBytes: countedBytes) }
     }
 
-    func sessionDidFreeRoom(_ session: Session) { admission.update(in: session) { _, _ in } }
+    func sessionDidGainCapacity(_ session: Session) { admission.update(in: session) { _, _ in } }
     func sessionDidDisconnect(_ session: Session) { fastPaths.disconnected(in: session) }
     func session(_ session: Session, willShutDown stage: ShutdownStage) { admission.shutDown(stage, in: session) }
     func sessionWillClose() { deferredWork.runBeforeClose() }

@@ -148,7 +148,12 @@ final class LockTicket: CallWait, AdmissionWaiter {
         case .shuttingDown(let stage):
             if let contender = state.withLock({ $0.contender }) { return contender.handleClientShutdown(stage) }
             if plan.ends(at: stage) { abandon(.shuttingDown) }
-        case .sessionEnded: requestAdmission()
+        case .sessionEnded:
+            // A session that never connected has been rejected, and the next one probably will be too.
+            guard session.epoch == 0, case .ended(let code) = session.connectionStatus, code != .sessionExpired else {
+                return requestAdmission()
+            }
+            fail(RequestFailure(code))
         }
     }
 

@@ -51,4 +51,5 @@ struct AdmissionConditions: Sendable {
     var watchedBytes = 0
     var writeLatency: Duration?
     var sessionTimeout: Duration
+    var isConnected = true
 }

@@ -75,6 +75,9 @@ struct AdmissionQueue<Waiter> {
     var passedBytes = 0
     var bytesByLevel = [Int](repeating: 0, count: deepestLevel + 1)
 
+    /// Returns whether any call may enter. Without a connection, calls stay here, where they can end without a request.
+    func isOpen(_ conditions: AdmissionConditions) -> Bool { conditions.isConnected && window.hasRoom }
+
     /// Adds a call that can fit. Pass `mayOvertake` only if all admitted calls have already sent their requests.
     mutating func request(
         _ demand: consuming AdmissionDemand, for waiter: Waiter, mayOvertake: Bool = true,
@@ -82,7 +85,7 @@ struct AdmissionQueue<Waiter> {
     ) -> (ticket: Ticket, verdict: Verdict) {
         var call = Call(demand: consume demand, since: conditions.now)
         call.contendersAhead = contenders(aheadOf: call)
-        if mayOvertake, queuedCount == 0, window.hasRoom, obstacle(for: call, conditions) == nil {
+        if mayOvertake, queuedCount == 0, isOpen(conditions), obstacle(for: call, conditions) == nil {
             count(&call, as: .entering, conditions)
             return (calls.insert(call), .admitted)
         }
@@ -96,7 +99,7 @@ struct AdmissionQueue<Waiter> {
 
     /// Decides on one queued call, which may only have moved. Returns `nil` if no call can proceed.
     mutating func next(_ conditions: AdmissionConditions) -> (waiter: Waiter, verdict: Verdict)? {
-        guard queuedCount > 0, window.hasRoom else { return nil }
+        guard queuedCount > 0, isOpen(conditions) else { return nil }
         for place in candidates() {
             let ticket = place.ticket
             guard var call = calls[ticket], let waiter = call.waiter else { continue }
@@ -142,7 +145,7 @@ struct AdmissionQueue<Waiter> {
     mutating func remove(_ ticket: Ticket, _ conditions: AdmissionConditions) -> Waiter? {
         guard var call = calls.remove(ticket) else { return nil }
         let hasExpired = call.stage == .queued && call.demand.timeout.map { $0.end <= conditions.now } == true
-        if hasExpired { overloadEnd = conditions.now + .seconds(1) }
+        if hasExpired, conditions.isConnected { overloadEnd = conditions.now + .seconds(1) }
         if call.hasPassed { passedBytes -= call.demand.bytes }
         if call.stage == .queued { dequeue(call, ticket) } else { count(&call, as: .counted, conditions) }
         return call.waiter

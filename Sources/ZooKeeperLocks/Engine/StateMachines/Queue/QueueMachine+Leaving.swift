@@ -58,7 +58,7 @@ extension QueueMachine {
 
     /// Lists the queue one last time, so that a caller that timed out learns how many contenders were still ahead.
     mutating func refreshPosition() {
-        if exitReason == .timedOut { actions.append(.list(step: Self.refreshPositionStep)) }
+        if exitReason == .timedOut, isConnected { actions.append(.list(step: Self.refreshPositionStep)) }
     }
 
     /// Handles the listing that was sent together with the delete request.
