@@ -4,7 +4,8 @@ extension ZooKeeperClient {
     /// ``state`` stays `connected` for up to 2/3 of the session timeout after the servers stop responding, and a server
     /// can respond to reads and to ``sync(_:)`` without a quorum. This method instead sends a transaction that a quorum
     /// must commit. The transaction only checks that the root or chroot exists, so it changes no znode and needs no
-    /// permission. If the client is disconnected, the call waits for it to reconnect.
+    /// permission. If the client is disconnected, the call waits for it to reconnect. After a long pause of the servers, it
+    /// also waits until the session's lease is long enough to grant a lock.
     ///
     /// - Parameter timeout: The maximum time to wait, which must be positive. The call never waits longer than
     ///   ``Configuration/requestTimeout``.
@@ -19,8 +20,8 @@ extension ZooKeeperClient {
         }
         let limit = min(timeout, configuration.requestTimeout)
         do throws(ZooKeeperError) {
-            _ = try await Self.withDeadline(.now + limit) { () async throws(ZooKeeperError) in
-                try await perform(.commit([.check(.root, version: nil)]), mayRepeat: true)
+            try await Self.withDeadline(.now + limit) { () async throws(ZooKeeperError) in
+                try await perform(operation, nil, mayRepeat: true) { await $0.commitUntilLeaseIsValid(by: $1) }
             }
         } catch {
             // The leader proposes a transaction even if one of its operations fails, and the client receives that
@@ -33,8 +34,30 @@ extension ZooKeeperClient {
             let timedOut =
                 "no quorum responded within \(limit), and the client's state is '\(state)'; check that a majority of "
                 + "the servers is running and reachable"
-            throw ZooKeeperError(
-                error.code, operation: operation, detail: error.code == .requestTimedOut ? timedOut : error.detail)
+            let lacksQuorum = error.code == .requestTimedOut && error.detail != Session.shortLeaseDetail
+            throw ZooKeeperError(error.code, operation: operation, detail: lacksQuorum ? timedOut : error.detail)
+        }
+    }
+}
+
+extension Session {
+    fileprivate static let shortLeaseDetail =
+        "a quorum responds, but the session's lease is too short to grant a lock; retry in a few seconds, and check "
+        + "whether the servers have paused or are slow"
+
+    fileprivate func commitUntilLeaseIsValid(by deadline: ContinuousClock.Instant) async -> Result<Void, RequestFailure>
+    {
+        // The first commit may have been in flight during a pause, so repeat it immediately.
+        var pause = Duration.zero
+        while true {
+            reconnectIfLeaseIsStuck()
+            let result = await perform(.commit([.check(.root, version: nil)]), deadline: deadline).map { _ in }
+            guard case .success = result, !leaseValidity.isValid(at: .now) else { return result }
+            guard .now + pause < deadline else {
+                return .failure(RequestFailure(.requestTimedOut, detail: Self.shortLeaseDetail))
+            }
+            // After a cancellation, the next request fails.
+            try? await Task.sleep(for: exchange(&pause, with: .milliseconds(250)))
         }
     }
 }

@@ -29,6 +29,8 @@ struct Departure: Hashable, Sendable {
         case sessionMoved = "session_moved"
         /// The application replaced the list of servers.
         case serversUpdated = "servers_updated"
+        /// After a long pause, a new connection provides a valid lease sooner.
+        case leaseGap = "lease_gap"
     }
 
     var server: ServerRoute

@@ -34,22 +34,14 @@ extension Session {
     /// This method sends a request to distinguish the two, because only a real server responds to it. The session is
     /// not marked as connected in the meantime, so no other request is sent.
     func rejectTimeout(_ timeout: Duration) {
-        let (request, deadline) = (Request.exists(.root, watch: nil), Uptime.now + .seconds(5))
-        let handler: @Sendable (RequestResult) -> Void = { [weak self] result in
+        core.withLock { $0.timeout = timeout }
+        submitWithoutParking(.exists(.root, watch: nil), within: .seconds(5)) { [weak self] result in
             var isServer = true
             if case .failure(let failure) = result {
                 isServer = failure.code.isServerResponse || failure.code.isBusy || failure.code.requiresAuthentication
             }
             self?.end(isServer ? .invalidTimeout : .notZooKeeper)
         }
-        let id = core.withLock { core in
-            core.timeout = timeout
-            armSweep(deadline, &core)
-            return core.requests.insert(
-                RequestTable.Entry(
-                    completion: .handler(handler), details: .init(request, deadline: deadline, isSent: true)))
-        }
-        if let error = transport.submit(request, id) { complete(id, .failure(error)) }
     }
 
     /// Returns the failure of TLS or SASL that ended the session with this code, if there was one.

@@ -25,7 +25,7 @@ extension Session {
             if case .ended(let code) = core.connectionStatus {
                 return .rejected(RequestFailure(code, wasNeverSent: true))
             }
-            let isSent = core.connectionStatus == .connected && !core.requests.backlog.parksRequests
+            let isSent = core.sendsRequests
             let details = RequestTable.Details(request, deadline: deadline, isSent: isSent)
             let id = core.requests.insert(RequestTable.Entry(completion: .handler(handler), details: details))
             return self.admit(request, id, owner, details, &core)
@@ -35,6 +35,18 @@ extension Session {
         case .parked: break
         case .rejected(let failure, _): handler(.failure(failure))
         }
+    }
+
+    /// Sends a request on the transport's current connection, even while other requests are parked.
+    func submitWithoutParking(
+        _ request: Request, within limit: Duration, handler: @escaping @Sendable (RequestResult) -> Void
+    ) {
+        let details = RequestTable.Details(request, deadline: .now + limit, isSent: true)
+        let id = core.withLock { core in
+            armSweep(details.deadline, &core)
+            return core.requests.insert(RequestTable.Entry(completion: .handler(handler), details: details))
+        }
+        if let error = transport.submit(request, id) { complete(id, .failure(error), isEvent: false) }
     }
 
     /// Returns whether `request` is valid in this session, whose chroot adds to the size of a transaction.
@@ -96,7 +108,7 @@ extension Session {
         _ continuation: UnsafeContinuation<RequestResult, Never>
     ) {
         let submission = core.withLock { core -> Submission in
-            let isSent = core.connectionStatus == .connected && !core.requests.backlog.parksRequests
+            let isSent = core.sendsRequests
             let entry = RequestTable.Entry(
                 completion: .continuation(continuation), details: .init(request, deadline: deadline, isSent: isSent))
             guard core.requests.record(id, entry) else {
@@ -324,6 +336,10 @@ extension Session {
 }
 
 extension Session.Core {
+    fileprivate var sendsRequests: Bool {
+        connectionStatus == .connected && !requests.backlog.parksRequests && !lease.isReconnecting
+    }
+
     fileprivate mutating func recordResponse(at now: Uptime) {
         if case .connected = connectionStatus { silence.recordResponse(at: now, expectsMore: requests.count > 0) }
     }

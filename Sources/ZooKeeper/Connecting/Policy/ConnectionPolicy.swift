@@ -117,6 +117,8 @@ struct ConnectionPolicy: Sendable {
     mutating func leave(because reason: Departure.Reason) {
         guard let left = connection.take() else { return }
         departure = Departure(server: left.target.route, reason: reason)
+        // This server has just responded, whereas the others may be down.
+        if reason == .leaseGap { rotation.moveToFront { $0 == left.target } }
         queuedActions.append(.close(left))
     }
 

@@ -48,6 +48,20 @@ extension Session {
         _ = monitoredNode
     }
 
+    /// Replaces the connection if a gap keeps the lease from being extended; see ``LeaseRenewal/beginReconnect(at:)``. Call
+    /// this before a quorum write that is to make the lease valid.
+    ///
+    /// No request fails because of this. New ones are parked, and the response to a last read shows that the earlier ones
+    /// have completed.
+    package func reconnectIfLeaseIsStuck() {
+        guard !leaseValidity.isExtensible, let network = transport.network,
+            let epoch = core.withLock({ $0.lease.beginReconnect(at: .now) ? $0.epoch : nil })
+        else { return }
+        submitWithoutParking(.exists(.root, watch: nil), within: timeout) { [self] _ in
+            if isConnected(epoch: epoch) { network.leaveServer(because: .leaseGap) }
+        }
+    }
+
     // MARK: The timer
 
     /// Schedules the timer for the next renewal request or lease deadline, whichever is due first.

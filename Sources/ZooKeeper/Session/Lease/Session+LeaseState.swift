@@ -124,6 +124,9 @@ extension Session {
         var lastHeartbeat: Uptime?
         /// The start of the latest gap that exceeded ``LeaseIntervals/longestGap``.
         private var gapStart: Uptime?
+        /// Set from the decision to replace the connection until the next one is established.
+        private(set) var isReconnecting = false
+        private var lastReconnect: Uptime?
         var isHeartbeatInFlight = false
         /// The index of the znode at which the next heartbeat starts, when there are too many znodes for one heartbeat.
         var nextNodeIndex = 0
@@ -137,6 +140,7 @@ extension Session {
         }
 
         mutating func connected(timeout: Duration) {
+            isReconnecting = false
             clock.connected(timeout: timeout)
             intervals = LeaseIntervals(clock, settings)
         }
@@ -162,7 +166,21 @@ extension Session {
             LeaseValidity(
                 validUntil: clock.validUntil, confirmedUntil: clock.confirmedUntil,
                 minimumRemaining: intervals.minimumRemaining,
-                isExtensible: gapStart.map { clock.base ?? $0 > $0 } ?? true)
+                isExtensible: !isReconnecting && gapStart.map { clock.base ?? $0 > $0 } ?? true)
+        }
+
+        /// Returns whether to replace the connection now, for a caller that needs a valid lease.
+        ///
+        /// After a gap, extending the lease takes up to 5/12 of the session timeout, whereas a handshake starts a new one
+        /// immediately. A reconnect can fail, so it must not start while a grant is held, and no grant starts during it.
+        /// Slow servers cause gaps repeatedly, and get at most one reconnect per session timeout.
+        mutating func beginReconnect(at now: Uptime) -> Bool {
+            guard clock.isConnected, grantCount == 0, !isReconnecting, !validity.isExtensible,
+                let gapStart, let floor = clock.floor, floor <= gapStart,
+                lastReconnect.map({ now - $0 >= clock.timeout }) ?? true
+            else { return false }
+            (isReconnecting, lastReconnect) = (true, now)
+            return true
         }
 
         func silence(since start: Uptime) -> Silence {

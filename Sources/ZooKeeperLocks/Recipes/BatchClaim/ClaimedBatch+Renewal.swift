@@ -44,6 +44,7 @@ extension ClaimedBatch {
         guard let first = claimed.first else { return nil }
         while !session.leaseValidity.isValid(at: .now) {
             if case .ended(let code) = session.connectionStatus { return RequestFailure(code) }
+            session.reconnectIfLeaseIsStuck()
             let limit = min(deadline, .now + session.timeout)
             let result = await session.perform(.commit([.check(first.paths.marker, version: nil)]), deadline: limit)
             if case .failure(let failure) = result, !failure.code.isTransient || .now >= deadline { return failure }

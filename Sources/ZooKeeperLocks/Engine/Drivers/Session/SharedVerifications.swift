@@ -54,6 +54,7 @@ final class SharedVerifications: Sendable {
         }
         guard let deadline = members.map(\.deadline).max() else { return }
         let checks = members.flatMap(\.nodes).map { Transaction.Operation.check($0, version: nil) }
+        session.reconnectIfLeaseIsStuck()
         session.submit(.commit(checks), deadline: deadline) { [self] in complete(members, $0, in: session) }
     }
 
