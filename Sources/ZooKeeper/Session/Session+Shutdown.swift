@@ -34,8 +34,11 @@ extension Session {
         let (finished, isNewStage, isNewWait) = core.withLock { core in
             if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.finished, false, false) }
             // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
-            // promise.
-            let pending = core.shutdown?.finished.current == nil ? core.shutdown : nil
+            // promise, unless that stage has already waited in vain for the servers.
+            let hasWaitedInVain =
+                core.shutdown?.heldNothing == true && core.holdsNothing
+                && core.silence.length(at: .now) >= Self.cleanupTimeout
+            let pending = core.shutdown?.finished.current == nil || hasWaitedInVain ? core.shutdown : nil
             var shutdown = pending ?? Shutdown(stage: stage)
             shutdown.stage = stage
             core.shutdown = shutdown
@@ -60,8 +63,7 @@ extension Session {
             let finished = core.withLock { core -> Promise<Void>? in
                 if core.shutdown?.finished.current != nil { return core.shutdown?.finished }
                 let heldNothing = core.shutdown?.heldNothing ?? true
-                let (stoppingHolders, cleanups) = core.delegate?.unfinishedWork ?? (0, 0)
-                let holdsNothing = core.lease.grantCount == 0 && stoppingHolders == 0
+                let (holdsNothing, cleanups) = (core.holdsNothing, core.delegate?.unfinishedWork.cleanups ?? 0)
                 core.shutdown?.heldNothing = holdsNothing
                 let lastWrite = core.lease.clock.quorumWrites.last?.end
                 let isCleaningUp = cleanups > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
@@ -70,6 +72,10 @@ extension Session {
             if let finished { finished.resolve(()) } else { checkForHolders() }
         }
     }
+}
+
+extension Session.Core {
+    fileprivate var holdsNothing: Bool { lease.grantCount == 0 && delegate?.unfinishedWork.stoppingHolders ?? 0 == 0 }
 }
 
 extension RequestFailure {

@@ -125,11 +125,19 @@ public struct BatchClaim: Sendable {
         defer { place?.leave() }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit
+        return try await client.endingAtShutdownInOutage("batch claim", on: path) { () async throws(LockError) in
+            try await claim(items, upTo: count, by: deadline, (file, line))
+        }
+    }
+
+    private func claim(
+        _ items: [String], upTo count: Int, by deadline: ContinuousClock.Instant, _ origin: (file: String, line: Int)
+    ) async throws(LockError) -> ClaimedBatch {
         // Other workers may hold most of the items, so at first reserve room only for the first requests.
         var reserved = min(count, items.count, ClaimRound.maximumInFlight)
         while true {
             let session = try await session(by: deadline)
-            switch await claim(items, upTo: count, reserving: reserved, in: session, by: deadline, (file, line)) {
+            switch await claim(items, upTo: count, reserving: reserved, in: session, by: deadline, origin) {
             case .success(let batch): return batch
             // The markers and claims were deleted with the expired session, so the items are free again.
             case .failure(let failure) where failure.code == .sessionExpired && ContinuousClock.now < deadline:

@@ -16,12 +16,16 @@ extension RunOnce {
         let place = try WaitingPlace.take(for: .runOnce, at: lock.path, on: client, metrics: lock.queue.metrics)
         defer { place?.leave() }
         let retry = RetryDeadline(timeout)
-        let snapshot = try await retrying(retry) { () async throws(ZooKeeperError) in try await readResultForWriting() }
-        let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
-        let decision = try await retrying(retry) { () async throws(ZooKeeperError) in
-            try await evaluate(snapshot, evaluator)
+        return try await client.endingAtShutdownInOutage(on: path) { () async throws(LockError) in
+            let snapshot = try await retrying(retry) { () async throws(ZooKeeperError) in
+                try await readResultForWriting()
+            }
+            let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
+            let decision = try await retrying(retry) { () async throws(ZooKeeperError) in
+                try await evaluate(snapshot, evaluator)
+            }
+            return (evaluator, decision)
         }
-        return (evaluator, decision)
     }
 
     func readResult() async throws(ZooKeeperError) -> RunOnceSnapshot {

@@ -79,7 +79,7 @@ final class PermitTransition: Sendable {
     }
 
     private func storedPermits(_ queue: LockQueue, _ retry: RetryDeadline) async throws(LockError) -> Int? {
-        try await retry.perform(with: queue.client, on: queue.path) { () async throws(ZooKeeperError) in
+        try await perform(queue, retry) { [self] () async throws(ZooKeeperError) in
             guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
                 return previous
             }
@@ -90,7 +90,7 @@ final class PermitTransition: Sendable {
     private func reserveExcess(
         _ stored: Int, _ queue: LockQueue, _ retry: RetryDeadline
     ) async throws(LockError) -> PermitReserve? {
-        let reserve = try await retry.perform(with: queue.client, on: queue.path) { () async throws(ZooKeeperError) in
+        let reserve = try await perform(queue, retry) { [self] () async throws(ZooKeeperError) in
             try await PermitReserve.ensure(
                 stored - permits, of: stored, at: queue.path, acl: queue.configuration.acl, queue.client)
         }
@@ -103,7 +103,7 @@ final class PermitTransition: Sendable {
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
-            let exists = try await retry.perform(with: queue.client, on: queue.path) {
+            let exists = try await perform(queue, retry) {
                 () async throws(ZooKeeperError) in
                 try await reserve.exists(at: queue.path, queue.client)
             }
@@ -113,6 +113,15 @@ final class PermitTransition: Sendable {
             if case .lost = error { return false }
             await lease.release()
             throw error
+        }
+    }
+
+    private func perform<Value: Sendable>(
+        _ queue: LockQueue, _ retry: RetryDeadline,
+        _ request: @escaping @Sendable () async throws(ZooKeeperError) -> Value
+    ) async throws(LockError) -> Value {
+        try await queue.client.endingAtShutdownInOutage(on: queue.path) { () async throws(LockError) in
+            try await retry.perform(with: queue.client, on: queue.path, request)
         }
     }
 }

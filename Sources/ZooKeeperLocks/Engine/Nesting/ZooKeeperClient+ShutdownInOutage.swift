@@ -1,0 +1,41 @@
+import ZooKeeper
+
+extension ZooKeeperClient {
+    /// Runs the requests that a call sends outside a queue. A graceful shutdown lets them finish while the servers respond,
+    /// and otherwise ends the call like a wait in a queue.
+    func endingAtShutdownInOutage<Value: Sendable>(
+        _ operation: String = "acquire", on path: NodePath,
+        _ requests: @escaping @Sendable () async throws(LockError) -> Value
+    ) async throws(LockError) -> Value {
+        let exemption = ShutdownExemption(for: [path], on: self)
+        if exemption.fromService, exemption.fromClient { return try await requests() }
+        let (isOver, serviceShutdown) = (Promise<Void>(), Promise<Void>())
+        let (obeysService, isForHolder) = (!exemption.fromService, exemption.fromClient)
+        // No event reports that a silence has become an outage.
+        @Sendable func scheduleCheck() -> TimerThread.ID {
+            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { [self] in
+                let mustEnd =
+                    obeysService && serviceShutdown.current != nil || shutdownEndsWait(isForHolder: isForHolder)
+                if mustEnd, !isServerResponding { isOver.resolve(()) }
+                if isOver.current == nil { _ = scheduleCheck() }
+            }
+        }
+        let timer = scheduleCheck()
+        defer { TimerThread.shared.cancel(timer) }
+        let result = await withTaskGroup(of: Result<Value, LockError>.self) { group in
+            group.addTask {
+                defer { isOver.resolve(()) }
+                do throws(LockError) { return .success(try await requests()) } catch { return .failure(error) }
+            }
+            await ServiceShutdown.observe {
+                await isOver.value()
+            } onShutdown: {
+                serviceShutdown.resolve(())
+            }
+            group.cancelAll()
+            return await group.next() ?? .failure(.cancelled(path))
+        }
+        guard case .failure(.cancelled) = result, !Task.isCancelled else { return try result.get() }
+        throw .session(RequestFailure.shuttingDown.error(operation: operation, path: path))
+    }
+}
