@@ -50,7 +50,7 @@ extension LeaseHolder {
     func scheduleOverrunCheck(origin: (file: String, line: Int)) {
         TimerThread.shared.schedule(at: max(contender.validUntil, .now + Self.stopGracePeriod)) { [weak self] in
             guard let self, withHoldState(\.bodyStage) == .running else { return }
-            contender.client.configuration.logger.report(
+            contender.client.reportLimited(
                 .error, "a withLock body is still running after its lease expired because it ignores its cancellation",
                 metadata: [
                     "zookeeper.lock.path": "\(contender.path)",

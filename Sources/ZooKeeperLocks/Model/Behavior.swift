@@ -92,7 +92,7 @@ struct Behavior {
         let isStopped = wasCancelled && (Task.isCancelled || client.isShuttingDown || ServiceShutdown.hasBegun)
         guard loss != nil || isStopped && (error as? LockError)?.category != .lost else { return untyped(error) }
         if !error.isCancellation, error as? LockError != loss || loss == nil {
-            client.configuration.logger.report(
+            client.reportLimited(
                 .notice,
                 loss == nil
                     ? "a body threw an error after it was cancelled" : "a body threw an error after its lock was lost",

@@ -127,7 +127,7 @@ extension Contender: LeaseHolder {
 
     func forceRelease(after limit: Duration) {
         guard !driver.isEnded, requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
-        client.configuration.logger.report(
+        client.reportLimited(
             .error, "a holder exceeded maximumHold and did not stop; forcibly releasing the lock",
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.limit": "\(limit)"])
     }

@@ -145,7 +145,7 @@ extension ClaimedBatch: HeldResource {
         let count = removeUnreleased()
         // The body may have finished in time even though its caller has not released the batch yet.
         guard count > 0, withHoldState(\.bodyStage) != .ended else { return }
-        recipe.client.configuration.logger.report(
+        recipe.client.reportLimited(
             .error, "an owner exceeded maximumHold and did not stop; forcibly releasing its batch",
             metadata: [
                 "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(count)",

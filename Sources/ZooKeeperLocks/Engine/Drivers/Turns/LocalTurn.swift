@@ -55,7 +55,7 @@ final class LocalTurn: LeaseHolder {
     /// Ends the turn so that the next one can start. The znode is kept, because the next turn has a larger token.
     func forceRelease(after limit: Duration) {
         guard requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
-        contender.client.configuration.logger.report(
+        contender.client.reportLimited(
             .error, "a holder exceeded maximumHold during its turn and did not stop; starting the next turn",
             metadata: ["zookeeper.lock.path": "\(contender.path)", "zookeeper.lock.limit": "\(limit)"])
     }
