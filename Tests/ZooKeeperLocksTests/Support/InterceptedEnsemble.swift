@@ -84,6 +84,11 @@ struct InterceptedEnsemble {
         runtime = MemoryRuntime(model)
     }
 
+    func disconnect(_ client: ZooKeeperClient) async {
+        let session = client.sessionID ?? 0
+        _ = await runtime.value { $0.disconnect(session) }
+    }
+
     /// Replaces the client's connection with a new one.
     func reconnect(_ client: ZooKeeperClient) async {
         let session = client.sessionID ?? 0

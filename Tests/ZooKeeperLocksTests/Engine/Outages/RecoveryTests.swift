@@ -1,0 +1,61 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+import _ZooKeeperMutex
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// A client grants locks again as soon as a server responds.
+@Suite(.lightweight, .toleratesSchedulingDelay(upTo: .milliseconds(200))) struct RecoveryTests {
+    @Test func callThatDoesNotWaitOutlastsTheFailoverOfAClientWithoutLocks() async throws {
+        let network = MemoryNetwork()
+        let client = try await network.connect(network.configuration().with(behavior: .v2))
+        network.stall([try #require(client.networkAddress)])
+        #expect(try await OptionalRecipe.key.run(on: client, timeout: .zero) == true)
+        await client.close()
+    }
+
+    /// Pauses all servers for longer than a lease can bridge, with a request in flight.
+    private func pause(_ network: MemoryNetwork, _ client: ZooKeeperClient) async throws {
+        network.stall(network.addresses)
+        async let write = client.create("/during")
+        try await waitUntil { client.silence > client.sessionTimeout * 0.55 }
+        network.stall([])
+        _ = try await write
+    }
+
+    enum Demand: CaseIterable { case lock, claim, readiness }
+
+    @Test(arguments: Demand.allCases) func clientReconnectsForALeaseWithoutFailingARequest(demand: Demand) async throws
+    {
+        let network = MemoryNetwork()
+        let client = try await network.connect(network.configuration())
+        let (server, session) = (client.networkAddress, try #require(client.currentSession))
+        try await pause(network, client)
+        #expect(session.epoch == 1)
+        let writes = Task { for _ in 0..<200 { try await client.set("/during", data: []) } }
+        switch demand {
+        case .lock: try await client.lock("/lock").withLock { _ in }
+        case .claim: await (try client.batchClaim("/rows").claim(["a"], upTo: 1)).release()
+        case .readiness: try await client.checkReadiness()
+        }
+        #expect(session.leaseValidity.isValid(at: .now))
+        #expect(session.epoch == 2 && client.networkAddress == server)
+        try await writes.value
+        await client.close()
+    }
+
+    @Test func holderKeepsItsConnectionAndTheClientIsNotReadyUntilItReleases() async throws {
+        let network = MemoryNetwork()
+        let client = try await network.connect(network.configuration())
+        try await client.lock("/lock").withLock { _ in
+            try await pause(network, client)
+            await expect(.requestTimedOut) { try await client.checkReadiness(timeout: .milliseconds(400)) }
+            #expect(client.currentSession?.epoch == 1)
+        }
+        try await client.checkReadiness()
+        #expect(client.currentSession?.epoch == 2)
+        await client.close()
+    }
+}
