@@ -3,14 +3,14 @@ extension ZooKeeperClient {
     package var silence: Duration { keeper.silenceClock.length(at: .now) }
 
     /// Whether the client is connected to a server that responds.
-    package var isServerResponding: Bool { !hasOutage(within: .zero) }
+    package var isServerResponding: Bool { !hasOutage(during: nil) }
 
-    /// Returns whether an outage explains why a call has failed, even if the servers have just started to respond again.
-    ///
-    /// - Parameter period: How long the call has waited. Pass `nil` if it failed because of the client's backlog, which
-    ///   can be older than the call.
-    package func hasOutage(within period: Duration?) -> Bool {
-        state != .connected || keeper.silenceClock.showsOutage(within: period, at: .now)
+    /// Whether an outage explains the client's backlog, even if the servers have just started to respond again.
+    package var hasRecentOutage: Bool { state != .connected || keeper.silenceClock.showsRecentOutage(at: .now) }
+
+    /// Returns whether there is an outage now, or one explains why `wait` has timed out.
+    package func hasOutage(during wait: (length: Duration, end: Uptime)?) -> Bool {
+        state != .connected || keeper.silenceClock.showsOutage(during: wait, at: .now)
     }
 
     /// Returns the description of a timeout, followed by the reasons why the servers are unavailable, if any are known.

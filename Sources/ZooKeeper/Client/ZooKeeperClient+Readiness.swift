@@ -1,3 +1,5 @@
+import _ZooKeeperMutex
+
 extension ZooKeeperClient {
     /// Verifies that a quorum of the ensemble is reachable now, for example in a service's readiness probe.
     ///
@@ -52,7 +54,13 @@ extension Session {
         while true {
             reconnectIfLeaseIsStuck()
             let result = await perform(.commit([.check(.root, version: nil)]), deadline: deadline).map { _ in }
-            guard case .success = result, !leaseValidity.isValid(at: .now) else { return result }
+            switch result {
+            case .success where !leaseValidity.isValid(at: .now): break
+            // A denied check never extends the lease, but the write of a lock call would.
+            case .failure(let failure) where failure.code == .notAuthorized && core.withLock({ $0.lease.isStuck }):
+                break
+            case .success, .failure: return result
+            }
             guard .now + pause < deadline else {
                 return .failure(RequestFailure(.requestTimedOut, detail: Self.shortLeaseDetail))
             }

@@ -115,3 +115,8 @@ package protocol RequestOwner: AnyObject, Sendable {
     /// Whether the call no longer needs the request. The session reads this without holding its mutex.
     var hasEnded: Bool { get }
 }
+
+extension RequestFailure {
+    /// The failure of a request that was not sent because its ``RequestOwner`` had ended.
+    package static let withdrawn = RequestFailure(.connectionLost, wasNeverSent: true)
+}

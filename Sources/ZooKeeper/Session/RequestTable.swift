@@ -53,6 +53,15 @@ struct RequestTable {
     /// Whether the requests may exceed a server's receive window, which starts at 64 KiB on Linux.
     var mayFillWindow: Bool { size - count * (Request.overhead - Request.headerSize) > 48 << 10 }
 
+    /// Returns whether the transport has a request of at least this size whose caller is still waiting.
+    func hasSentRequest(ofAtLeast size: Int32 = 0) -> Bool {
+        var isFound = false
+        slots.forEach { _, slot in
+            if case .waiting(let entry) = slot, entry.details.isSent, entry.details.size >= size { isFound = true }
+        }
+        return isFound
+    }
+
     mutating func reserve() -> RequestID {
         RequestID(key: slots.insert(.reserved))
     }

@@ -55,7 +55,7 @@ extension Session {
     }
 
     /// The error detail for a request that has timed out, or an empty string if no cause is known.
-    var timeoutDetail: String {
+    package var timeoutDetail: String {
         let causes = transport.network?.connectionFailures.map(\.description) ?? []
         return causes.isEmpty ? "" : "the client has no connection (\(causes.joined(separator: "; ")))"
     }

@@ -7,9 +7,9 @@ extension Session {
     /// it runs on the calling thread.
     ///
     /// Only a contender, which has reserved room, may create ephemeral znodes with this method. All other callers use
-    /// ``submitCounted(_:ticket:deadline:handler:)``.
+    /// ``submitCounted(_:ticket:deadline:owner:handler:)``.
     ///
-    /// - Parameter owner: If it ends while the request is parked, the request fails with `connectionLost` and is not sent.
+    /// - Parameter owner: If it ends while the request is parked, the request is not sent. It must set no watch.
     package func submit(
         _ request: Request,
         deadline: ContinuousClock.Instant,
@@ -203,7 +203,11 @@ extension Session {
     private func send(_ parked: [Unsent]) -> Bool {
         for (index, (id, request, owner)) in parked.enumerated() {
             if owner?.hasEnded == true {
-                complete(id, .failure(TransportError(code: .connectionLost, mayBeExecuted: false)), isEvent: false)
+                let entry = core.withLock { core in
+                    _ = core.requests.removeAbandoned(id)
+                    return core.requests.unmarkSent(id) ? core.requests.cancel(id) : nil
+                }
+                entry?.completion(.failure(.withdrawn))
                 continue
             }
             if send(request, id, owner, epoch: nil) { continue }
@@ -280,10 +284,11 @@ extension Session {
             defer {
                 resumesSending =
                     core.requests.backlog.parksRequests && isEvent && failure != .connectionLost
-                    && core.connectionStatus == .connected && core.requests.backlog.beginResuming()
+                    && core.connectionStatus == .connected && !core.lease.isReconnecting
+                    && core.requests.backlog.beginResuming()
             }
             let removed = core.requests.remove(id, completion: &completion)
-            if failure != .connectionLost || !isEvent { core.recordResponse(at: now) }
+            if isEvent ? failure != .connectionLost : core.requests.count == 0 { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
             if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
             if completion != nil, failure.map(\.isServerResponse) ?? true {

@@ -148,7 +148,7 @@ package final class Session: Sendable {
     package var timeout: Duration { core.withLock { $0.timeout } }
 
     var silenceClock: SilenceClock { core.withLock { $0.silence } }
-    package var hasRecentOutage: Bool { silenceClock.showsOutage(within: nil, at: .now) }
+    package var hasRecentOutage: Bool { silenceClock.showsRecentOutage(at: .now) }
 
     /// Whether a server has responded on the current connection or, while disconnected, on the most recent one.
     var hasReceivedResponse: Bool { core.withLock { !$0.lease.clock.activities.isEmpty } }

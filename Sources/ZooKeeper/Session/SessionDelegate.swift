@@ -59,7 +59,7 @@ extension Session {
     ) {
         core.withLock { core in
             if case .ended = core.connectionStatus { return }
-            let isConnected = if case .connected = core.connectionStatus { true } else { false }
+            let isConnected = if case .connected = core.connectionStatus { !core.lease.isReconnecting } else { false }
             body(core.ephemerals.bytes, core.watches.bytesInUse, core.writeLatency, core.timeout, isConnected)
         }
     }

@@ -25,14 +25,19 @@ struct SilenceClock: Sendable {
 
     func length(at now: Uptime) -> Duration { start.map { now - $0 } ?? .zero }
 
-    /// Returns whether there is an outage now, or whether the latest one explains the failure of a wait that has lasted
-    /// for `period`. It must have taken a considerable part of that wait, and more than has passed since it ended.
-    func showsOutage(within period: Duration?, at now: Uptime) -> Bool {
+    /// Returns whether the servers are silent now, or the client may still be working off the backlog of an outage.
+    func showsRecentOutage(at now: Uptime) -> Bool {
+        showsOutage(at: now) || lastOutage.map { now - $0.end < min($0.length, Self.maximumRecovery) } ?? false
+    }
+
+    /// Returns whether the servers are silent now, or the latest outage explains why `wait` has timed out.
+    ///
+    /// That outage must have taken a quarter of the wait or two seconds, and more time than it left afterwards.
+    func showsOutage(during wait: (length: Duration, end: Uptime)? = nil, at now: Uptime) -> Bool {
         if length(at: now) >= Self.outageLength { return true }
-        guard let lastOutage, lastOutage.length >= min((period ?? .zero) / 4, Self.maximumRecovery) else {
-            return false
-        }
-        return now - lastOutage.end
-            < min(lastOutage.length, period.map { $0 / 2 } ?? lastOutage.length, Self.maximumRecovery)
+        guard let lastOutage, let wait else { return false }
+        let overlap = min(lastOutage.end, wait.end) - max(lastOutage.end - lastOutage.length, wait.end - wait.length)
+        return overlap >= min(wait.length / 4, Self.maximumRecovery)
+            && wait.end - lastOutage.end < min(overlap, Self.maximumRecovery)
     }
 }

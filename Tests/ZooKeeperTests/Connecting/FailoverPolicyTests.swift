@@ -51,6 +51,27 @@ import Testing
         #expect(run(available: available) == Outcome(probes: [available / 4], move: available / 2 + 10))
     }
 
+    @Test func sessionWithoutHoldersMovesOnTimeButOnlyOncePerTimeout() {
+        func time(_ seconds: Double) -> Uptime { .origin + .seconds(seconds) }
+        var policy = FailoverPolicy(jitter: 0)
+        var silence = Session.Silence(start: time(0), deadline: nil, timeout: .seconds(12))
+        func action(at seconds: Double) -> FailoverPolicy.Action {
+            policy.nextAction(at: time(seconds), during: silence)
+        }
+        // The silence is noticed half a second late.
+        #expect(action(at: 1.5) == .openProbe(limit: .seconds(1), isRetry: false))
+        policy.recordConnection()
+        for seconds in [1.5, 2] {
+            #expect(action(at: seconds) == .commitOnProbe)
+            policy.recordCommit(at: time(seconds))
+        }
+        #expect([action(at: 2), action(at: 2)] == [.move, .closeProbe])
+        silence.start = time(2)
+        #expect(action(at: 4) == .wait(until: time(14)))
+        silence.deadline = time(6)
+        #expect(action(at: 4) == .openProbe(limit: .seconds(1), isRetry: false))
+    }
+
     @Test func promptHeartbeatCausesNoProbe() { #expect(run(responses: [800]) == Outcome()) }
 
     @Test func slowServerIsKept() { #expect(run(responses: [1700]).move == nil) }

@@ -49,8 +49,8 @@ struct FailoverPolicy: Sendable {
         if case .idle = phase {
             guard let silence else { return .wait(until: nil) }
             var due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
-            // A large request on a slow link stalls every connection. Unless a holder is at risk, let its retry finish.
-            if silence.deadline == nil, let lastMove { due = max(due, lastMove + silence.timeout / 2) }
+            // A large response on a slow link stalls every connection. Unless a holder is at risk, let the retry finish.
+            if silence.deadline == nil, let lastMove { due = max(due, lastMove + silence.timeout) }
             guard now >= due else { return .wait(until: due) }
             let isRetry = probe?.silence.start == silence.start
             // The caller may notice a silence only at the next renewal, which must not postpone the move.

@@ -23,12 +23,12 @@ extension Session {
     /// - Parameter ticket: An admitted call whose reservation is used first. Beyond that reservation, the request
     ///   leaves as much room for nested calls as the call itself had to.
     package func submitCounted(
-        _ request: Request, ticket: UInt64? = nil, deadline: ContinuousClock.Instant,
+        _ request: Request, ticket: UInt64? = nil, deadline: ContinuousClock.Instant, owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         switch beginChange(request, ticket: ticket) {
         case .success(let complete):
-            submit(request, deadline: deadline) { result in
+            submit(request, deadline: deadline, owner: owner) { result in
                 complete(result)
                 handler(result)
             }

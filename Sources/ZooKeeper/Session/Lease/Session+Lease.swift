@@ -14,7 +14,12 @@ extension Session {
 
     /// The current silence, or `nil` if no request is waiting for a response on an established connection.
     var silence: Silence? {
-        core.withLock { $0.connectionStatus == .connected ? $0.silence.start.map($0.lease.silence) : nil }
+        core.withLock { core in
+            guard core.connectionStatus == .connected else { return nil }
+            // A large write may still be crossing a slow link. Only a holder's lease is worth making it fail.
+            let isUploading = core.requests.mayFillWindow && core.requests.hasSentRequest(ofAtLeast: 128 << 10)
+            return isUploading && core.lease.grantCount == 0 ? nil : core.silence.start.map(core.lease.silence)
+        }
     }
 
     /// Returns the instant until which the session is guaranteed to exist, or `nil` if no quorum write has established
@@ -51,14 +56,22 @@ extension Session {
     /// Replaces the connection if a gap keeps the lease from being extended; see ``LeaseRenewal/beginReconnect(at:)``. Call
     /// this before a quorum write that is to make the lease valid.
     ///
-    /// No request fails because of this. New ones are parked, and the response to a last read shows that the earlier ones
-    /// have completed.
+    /// No request fails because of this. New ones are parked, and the session leaves when the others have completed.
     package func reconnectIfLeaseIsStuck() {
-        guard !leaseValidity.isExtensible, let network = transport.network,
+        guard !leaseValidity.isExtensible, transport.network != nil,
             let epoch = core.withLock({ $0.lease.beginReconnect(at: .now) ? $0.epoch : nil })
         else { return }
-        submitWithoutParking(.exists(.root, watch: nil), within: timeout) { [self] _ in
-            if isConnected(epoch: epoch) { network.leaveServer(because: .leaseGap) }
+        leaveWhenDrained(epoch: epoch)
+    }
+
+    /// Responses arrive in order, so one read usually suffices. Another thread may still have been about to send.
+    private func leaveWhenDrained(epoch: UInt64) {
+        submitWithoutParking(.exists(.root, watch: nil), within: timeout) { [self] result in
+            guard isConnected(epoch: epoch) else { return }
+            if result.isResponse, core.withLock({ $0.requests.hasSentRequest() }) {
+                return leaveWhenDrained(epoch: epoch)
+            }
+            transport.network?.leaveServer(because: .leaseGap)
         }
     }
 

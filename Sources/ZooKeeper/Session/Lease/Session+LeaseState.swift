@@ -169,14 +169,19 @@ extension Session {
                 isExtensible: !isReconnecting && gapStart.map { clock.base ?? $0 > $0 } ?? true)
         }
 
+        /// Whether a gap on the current connection keeps the lease from being extended.
+        var isStuck: Bool {
+            guard let gapStart, let floor = clock.floor else { return false }
+            return floor <= gapStart && !validity.isExtensible
+        }
+
         /// Returns whether to replace the connection now, for a caller that needs a valid lease.
         ///
         /// After a gap, extending the lease takes up to 5/12 of the session timeout, whereas a handshake starts a new one
         /// immediately. A reconnect can fail, so it must not start while a grant is held, and no grant starts during it.
         /// Slow servers cause gaps repeatedly, and get at most one reconnect per session timeout.
         mutating func beginReconnect(at now: Uptime) -> Bool {
-            guard clock.isConnected, grantCount == 0, !isReconnecting, !validity.isExtensible,
-                let gapStart, let floor = clock.floor, floor <= gapStart,
+            guard clock.isConnected, grantCount == 0, !isReconnecting, isStuck,
                 lastReconnect.map({ now - $0 >= clock.timeout }) ?? true
             else { return false }
             (isReconnecting, lastReconnect) = (true, now)

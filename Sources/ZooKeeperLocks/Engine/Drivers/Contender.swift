@@ -145,11 +145,13 @@ final class Contender: Sendable {
     /// Returns the error for a wait that did not acquire the lock.
     ///
     /// - Parameter delay: What delayed the caller before this contender was created.
-    @inline(never) func error(after delay: AdmissionDelay? = nil, timeout: Duration? = nil) async -> LockError {
+    @inline(never) func error(after delay: AdmissionDelay? = nil, limit: AdmissionDemand.Timeout? = nil) async
+        -> LockError
+    {
         guard let exitInfo else { return .cancelled(path) }
         let error = ticket.error(
             for: exitInfo.reason, at: exitInfo.path, ahead: exitInfo.ahead?.count,
-            wasBlocked: driver.wasBlocked(at: exitInfo.ahead), delay: delay ?? exitInfo.admissionDelay, timeout: timeout
+            wasBlocked: driver.wasBlocked(at: exitInfo.ahead), delay: delay ?? exitInfo.admissionDelay, limit: limit
         )
         guard exitInfo.reason == .timedOut, let ahead = exitInfo.ahead, case .timedOut(let path, _, _) = error else {
             return error

@@ -72,7 +72,7 @@ final class GroupCommitDriver: Sendable {
         } else if let next = machine.withLock({ $0.completeRequest() }) {
             send(next, in: session)
         }
-        for member in ended { member.context.handler(.failure(RequestFailure(.connectionLost, wasNeverSent: true))) }
+        for member in ended { member.context.handler(.failure(.withdrawn)) }
     }
 
     private func sendTransaction(_ group: [Member], in session: Session) {

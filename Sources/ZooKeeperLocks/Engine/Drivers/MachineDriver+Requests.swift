@@ -46,7 +46,8 @@ extension MachineDriver {
     ) {
         // If the client cannot read any of the znodes, another write at least shows that the session is alive.
         let checked = nodes.isEmpty ? [path(ofQueue: 0)] : nodes
-        entry.services.verifications.verify(checked, in: entry.session, deadline: deadline) { [self] result in
+        entry.services.verifications.verify(checked, in: entry.session, deadline: deadline, owner: entry) {
+            [self] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized, !nodes.isEmpty else {
                 return entry.post(event(result.map { _ in }))
             }

@@ -9,12 +9,12 @@ struct Timeout {
     /// Whether the call found the lock held at some point.
     var wasBlocked = false
     var delay: AdmissionDelay?
-    /// How long the call has waited.
-    var length: Duration? = .zero
+    /// The call's timeout, if it has waited for that.
+    var limit: AdmissionDemand.Timeout?
 
     /// Returns the error for a call that was prepared to wait for other contenders.
     func error(of client: ZooKeeperClient) -> LockError {
-        let isResponding = !client.hasOutage(within: length)
+        let isResponding = !client.hasOutage(during: limit)
         var (ahead, isBusy) = (ahead, wasBlocked && ahead != nil)
         if case .contenders(let count) = delay, isResponding, !isBusy { (ahead, isBusy) = (ahead ?? count, true) }
         if case .noRoom(let failure) = delay, ahead == nil {
@@ -44,7 +44,7 @@ struct Timeout {
     }
 
     private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
-        let isBacklog = isResponding && delay != nil && !client.hasOutage(within: nil)
+        let isBacklog = isResponding && delay != nil && !client.hasRecentOutage
         var error = ZooKeeperError.timeout(
             causedBy: .requestTimedOut, operation: "acquire", path: path,
             detail: isBacklog

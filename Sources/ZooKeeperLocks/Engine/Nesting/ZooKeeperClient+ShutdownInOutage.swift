@@ -9,26 +9,26 @@ extension ZooKeeperClient {
     ) async throws(LockError) -> Value {
         let exemption = ShutdownExemption(for: [path], on: self)
         if exemption.fromService, exemption.fromClient { return try await requests() }
-        let (isOver, serviceShutdown) = (Promise<Void>(), Promise<Void>())
+        let (hasEnded, serviceShutdown) = (Promise<Void>(), Promise<Void>())
         let (obeysService, isForHolder) = (!exemption.fromService, exemption.fromClient)
         // No event reports that a silence has become an outage.
         @Sendable func scheduleCheck() -> TimerThread.ID {
             TimerThread.shared.schedule(at: .now + .milliseconds(100)) { [self] in
                 let mustEnd =
                     obeysService && serviceShutdown.current != nil || shutdownEndsWait(isForHolder: isForHolder)
-                if mustEnd, !isServerResponding { isOver.resolve(()) }
-                if isOver.current == nil { _ = scheduleCheck() }
+                if mustEnd, !isServerResponding { hasEnded.resolve(()) }
+                if hasEnded.current == nil { _ = scheduleCheck() }
             }
         }
         let timer = scheduleCheck()
         defer { TimerThread.shared.cancel(timer) }
         let result = await withTaskGroup(of: Result<Value, LockError>.self) { group in
             group.addTask {
-                defer { isOver.resolve(()) }
+                defer { hasEnded.resolve(()) }
                 do throws(LockError) { return .success(try await requests()) } catch { return .failure(error) }
             }
             await ServiceShutdown.observe {
-                await isOver.value()
+                await hasEnded.value()
             } onShutdown: {
                 serviceShutdown.resolve(())
             }

@@ -168,10 +168,12 @@ public struct BatchClaim: Sendable {
         defer { admission.end(with: result) }
         func explained(_ failure: RequestFailure) -> RequestFailure {
             var failure = failure
-            if failure.code == .requestTimedOut, !client.hasOutage(within: nil),
+            if failure.code == .requestTimedOut, !client.hasRecentOutage,
                 admission.reservation.current?.delay != nil
             {
                 failure.detail = Timeout.backlogDetail
+            } else if failure.code == .requestTimedOut, failure.detail.isEmpty {
+                failure.detail = session.timeoutDetail
             }
             return failure
         }
@@ -213,6 +215,9 @@ public struct BatchClaim: Sendable {
         let cause = failure.code == .requestTimedOut ? client.timeoutError(operation: "batch claim", path: path) : nil
         var error = cause ?? failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path)
         if cause == nil, failure.detail == Timeout.backlogDetail { error.diagnosis = .backlog }
+        if error.code == .tooManyEphemeralNodes, error.diagnosis == nil, client.hasRecentOutage {
+            error.diagnosis = .outage
+        }
         return .session(error)
     }
 

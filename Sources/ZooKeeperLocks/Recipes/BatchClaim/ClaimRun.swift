@@ -3,7 +3,7 @@ import _ZooKeeperMutex
 
 /// Claims items in one session by sending the requests that ``ClaimRound`` and each ``ItemClaim`` choose. Requests that
 /// are ready at the same time are pipelined.
-final class ClaimRun: Sendable {
+final class ClaimRun: RequestOwner {
     struct Obtained: Sendable {
         var index: Int
         var paths: ClaimPaths
@@ -50,6 +50,8 @@ final class ClaimRun: Sendable {
         core = Locked(Core(round: ClaimRound(items, wanted: wanted)))
     }
 
+    var hasEnded: Bool { core.withLock { $0.isFinished } }
+
     func run() async -> Outcome {
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [self] in
             if let failure = core.withLock(\.failure) { outcome.resolve(.failure(failure)) }
@@ -90,7 +92,8 @@ final class ClaimRun: Sendable {
     }
 
     private func list() {
-        session.submit(.children(ClaimPaths.claims(recipe.path), watch: nil), deadline: deadline) { [self] result in
+        session.submit(.children(ClaimPaths.claims(recipe.path), watch: nil), deadline: deadline, owner: self) {
+            [self] result in
             var names: [String]?
             if case .success(.children(let found, _)) = result { names = found }
             core.withLock { [names] in $0.round.recordListing(names) }
@@ -113,7 +116,7 @@ final class ClaimRun: Sendable {
         case .check: request = .commit([.check(paths.marker, version: nil)])
         case .createParents: return createParents(index)
         }
-        session.submitCounted(request, ticket: ticket, deadline: deadline) { [self] in
+        session.submitCounted(request, ticket: ticket, deadline: deadline, owner: self) { [self] in
             handle(Self.response($0), index)
         }
     }

@@ -68,17 +68,31 @@ import _ZooKeeperMutex
         }
     }
 
+    @Test func verificationOfAnEndedCallIsNotSent() async throws {
+        final class Ended: RequestOwner { let hasEnded = true }
+        try await InterceptedEnsemble().with { client, interceptor in
+            let (session, deadline) = (try #require(client.currentSession), ContinuousClock.now + .seconds(600))
+            interceptor.setRule { _ in .pause }
+            session.services.verifications.verify(
+                [try NodePath("/ended")], in: session, deadline: deadline, owner: Ended()
+            ) { _ in }
+            session.services.verifications.verify([.root], in: session, deadline: deadline) { _ in }
+            #expect(interceptor.held.flatMap(\.operations) == [.check(.root, version: nil)])
+            interceptor.resume()
+        }
+    }
+
     @Test func endedCallsMakeNoRoomForMoreEntriesToASilentServer() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             interceptor.setRule { _ in .pause }
-            for _ in 0..<2 {
-                await withDiscardingTaskGroup { group in
-                    for number in 0..<64 {
-                        group.addTask { _ = try? await client.lock("/\(number)").acquire(timeout: .milliseconds(50)) }
-                    }
-                }
+            let window = Int(EntryWindow.initialSize)
+            try await withThrowingDiscardingTaskGroup { group in
+                for number in 0..<window { group.addTask { _ = try? await client.lock("/\(number)").acquire() } }
+                try await waitUntil { interceptor.held.count { $0.entryCount > 0 } == window }
+                group.cancelAll()
             }
-            #expect(interceptor.held.count { $0.entryCount > 0 } <= Int(EntryWindow.initialSize))
+            await #expect(throws: LockError.self) { try await client.lock("/late").acquire(timeout: .milliseconds(50)) }
+            #expect(interceptor.held.count { $0.entryCount > 0 } == window)
             interceptor.resume()
             try await client.lock("/0").withLock { _ in }
         }

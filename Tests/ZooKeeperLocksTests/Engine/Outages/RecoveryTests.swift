@@ -16,6 +16,18 @@ import _ZooKeeperMutex
         await client.close()
     }
 
+    @Test func largeWriteIsNotInterruptedByAFailover() async throws {
+        let network = MemoryNetwork()
+        let client = try await network.connect(network.configuration())
+        network.stall([try #require(client.networkAddress)])
+        async let write = client.create("/large", data: [UInt8](repeating: 0, count: 500_000))
+        try await waitUntil { client.silence > .seconds(3) || network.transports.all.count > 1 }
+        network.stall([])
+        _ = try await write
+        #expect(network.transports.all.count == 1)
+        await client.close()
+    }
+
     /// Pauses all servers for longer than a lease can bridge, with a request in flight.
     private func pause(_ network: MemoryNetwork, _ client: ZooKeeperClient) async throws {
         network.stall(network.addresses)
@@ -34,14 +46,15 @@ import _ZooKeeperMutex
         let (server, session) = (client.networkAddress, try #require(client.currentSession))
         try await pause(network, client)
         #expect(session.epoch == 1)
-        let writes = Task { for _ in 0..<200 { try await client.set("/during", data: []) } }
+        let writes = Task { while session.epoch == 1 { try await client.set("/during", data: []) } }
+        defer { writes.cancel() }
         switch demand {
         case .lock: try await client.lock("/lock").withLock { _ in }
         case .claim: await (try client.batchClaim("/rows").claim(["a"], upTo: 1)).release()
         case .readiness: try await client.checkReadiness()
         }
         #expect(session.leaseValidity.isValid(at: .now))
-        #expect(session.epoch == 2 && client.networkAddress == server)
+        try #require(session.epoch == 2 && client.networkAddress == server)
         try await writes.value
         await client.close()
     }

@@ -9,6 +9,7 @@ final class SharedVerifications: Sendable {
     private struct Verification: Sendable {
         var nodes: [NodePath]
         var deadline: ContinuousClock.Instant
+        var owner: (any RequestOwner)?
         var handler: @Sendable (RequestResult) -> Void
     }
 
@@ -27,13 +28,13 @@ final class SharedVerifications: Sendable {
     /// Checks that `nodes` exist, in a quorum write that is sent after this call.
     ///
     /// One such write is in flight at a time, and the calls that arrive meanwhile share the next one. `handler` receives
-    /// the result that a transaction of its own would have had.
+    /// the result that a transaction of its own would have had, unless `owner` ends before the write is sent.
     func verify(
-        _ nodes: [NodePath], in session: Session, deadline: ContinuousClock.Instant,
+        _ nodes: [NodePath], in session: Session, deadline: ContinuousClock.Instant, owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         let isFirst = state.withLock { state in
-            state.waiting.append(Verification(nodes: nodes, deadline: deadline, handler: handler))
+            state.waiting.append(Verification(nodes: nodes, deadline: deadline, owner: owner, handler: handler))
             defer { state.isInFlight = true }
             return !state.isInFlight
         }
@@ -41,7 +42,7 @@ final class SharedVerifications: Sendable {
     }
 
     private func sendNext(in session: Session) {
-        let members = state.withLock { state in
+        var members = state.withLock { state in
             var (count, size) = (0, 0)
             for member in state.waiting.prefix(state.memberLimit) {
                 size += member.nodes.reduce(0) { $0 + session.ephemeralSize(of: $1) }
@@ -53,9 +54,16 @@ final class SharedVerifications: Sendable {
             return Array(state.waiting.prefix(count))
         }
         guard let deadline = members.map(\.deadline).max() else { return }
+        // The znodes of ended calls are being deleted, and each would fail one transaction.
+        members.removeAll { member in
+            guard member.owner?.hasEnded == true else { return false }
+            member.handler(.failure(.withdrawn))
+            return true
+        }
+        if members.isEmpty { return sendNext(in: session) }
         let checks = members.flatMap(\.nodes).map { Transaction.Operation.check($0, version: nil) }
         session.reconnectIfLeaseIsStuck()
-        session.submit(.commit(checks), deadline: deadline) { [self] in complete(members, $0, in: session) }
+        session.submit(.commit(checks), deadline: deadline) { [self, members] in complete(members, $0, in: session) }
     }
 
     private func complete(_ members: [Verification], _ result: RequestResult, in session: Session) {

@@ -86,10 +86,10 @@ extension ProcessTurns {
             case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
             case .left(.timedOut, _) where plan.onlyIfAvailable: throw noResponseError()
             case .left(.timedOut, let left):
-                throw await timeoutError(behind: left, after: .init(behind: ahead), timeout)
+                throw await timeoutError(behind: left, after: .init(behind: ahead), plan.limit)
             case .left(let reason, _): throw error(reason)
             case .contenderExited(let reason, let contender):
-                throw await error(reason, contender, after: .init(behind: ahead), timeout)
+                throw await error(reason, contender, after: .init(behind: ahead), plan.limit)
             }
         } catch {
             throw plan.explaining(error)
@@ -133,9 +133,9 @@ extension ProcessTurns {
 
     /// Returns the error for a task that timed out while other tasks in this process continue to wait.
     @inline(never) private func timeoutError(
-        behind localAhead: Int, after delay: AdmissionDelay?, _ length: Duration?
+        behind localAhead: Int, after delay: AdmissionDelay?, _ limit: AdmissionDemand.Timeout?
     ) async -> LockError {
-        var timeout = Timeout(path: lockQueue.path, delay: delay, length: length)
+        var timeout = Timeout(path: lockQueue.path, delay: delay, limit: limit)
         if let node = heldNode {
             let owner = Owner.current(
                 label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
@@ -167,14 +167,15 @@ extension ProcessTurns {
 
     /// Returns the error for a task whose contender failed to enter the queue or was withdrawn from it.
     @inline(never) private func error(
-        _ reason: QueueMachine.ExitReason, _ contender: Contender, after delay: AdmissionDelay?, _ timeout: Duration?
+        _ reason: QueueMachine.ExitReason, _ contender: Contender, after delay: AdmissionDelay?,
+        _ limit: AdmissionDemand.Timeout?
     ) async -> LockError {
-        guard contender.exitInfo == nil else { return await contender.error(after: delay, timeout: timeout) }
+        guard contender.exitInfo == nil else { return await contender.error(after: delay, limit: limit) }
         // The lock was granted after the last task had stopped waiting.
         await contender.release()
         guard reason == .timedOut else { return error(reason) }
         return Timeout(
-            path: lockQueue.path, ahead: 0, wasBlocked: contender.driver.hasWaited, delay: delay, length: timeout
+            path: lockQueue.path, ahead: 0, wasBlocked: contender.driver.hasWaited, delay: delay, limit: limit
         )
         .error(of: lockQueue.client)
     }

@@ -5,10 +5,10 @@ extension LockTicket {
     ///
     /// - Parameters:
     ///   - path: The path that `reason` applies to.
-    ///   - timeout: The timeout of the caller, if it shares this ticket.
+    ///   - limit: The timeout of the caller, if it shares this ticket.
     @inline(never) func error(
         for reason: QueueMachine.ExitReason, at path: NodePath, ahead: Int? = nil, wasBlocked: Bool = false,
-        delay: AdmissionDelay?, timeout: Duration? = nil
+        delay: AdmissionDelay?, limit: AdmissionDemand.Timeout? = nil
     ) -> LockError {
         switch reason {
         case .cancelled:
@@ -27,7 +27,7 @@ extension LockTicket {
             return Timeout(path: path, delay: delay).noResponseError(of: client)
         case .timedOut:
             return Timeout(
-                path: path, ahead: ahead, wasBlocked: wasBlocked, delay: delay, length: timeout ?? plan.timeout
+                path: path, ahead: ahead, wasBlocked: wasBlocked, delay: delay, limit: limit ?? plan.limit
             )
             .error(of: client)
         case .unavailable, .released:

@@ -64,7 +64,7 @@ final class WaitingPlace: Sendable {
             throw .session(RequestFailure.shuttingDown.error(operation: operation, path: path))
         }
         var error = ZooKeeperError(.tooManyWaitingCalls, operation: operation, path: path, detail: detail)
-        if client.hasOutage(within: nil) { (error.diagnosis, error.detail) = (.outage, Timeout.outageLimitDetail) }
+        if client.hasRecentOutage { (error.diagnosis, error.detail) = (.outage, Timeout.outageLimitDetail) }
         throw .session(error)
     }
 
