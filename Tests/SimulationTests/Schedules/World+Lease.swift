@@ -53,7 +53,7 @@ extension World {
         if let old { _ = clients[number].lease.remove(old.id) }
     }
 
-    mutating func startMonitoring(_ node: Session.MonitoredNode, _ number: Int) -> Session.MonitoredNodeID {
+    private mutating func startMonitoring(_ node: Session.MonitoredNode, _ number: Int) -> Session.MonitoredNodeID {
         defer { scheduleRenewal(number) }
         return clients[number].lease.add(node)
     }

@@ -32,13 +32,7 @@ extension World {
 
     mutating func postToLeftovers(_ number: Int, _ event: Leftovers.Event) {
         let session = clients[number].session
-        let actions = clients[number].leftovers.handle(event)
-        if !clients[number].leftovers.hasWork {
-            if let id = clients[number].leftoversSubscription.take() { _ = clients[number].lease.remove(id) }
-        } else if clients[number].leftoversSubscription == nil {
-            clients[number].leftoversSubscription = startMonitoring(.init(node: .root), number)
-        }
-        for action in actions {
+        for action in clients[number].leftovers.handle(event) {
             switch action {
             case .send(let query):
                 if case .delete(let removal) = query, case .some(nil) = removal.context,

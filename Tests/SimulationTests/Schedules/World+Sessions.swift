@@ -80,8 +80,6 @@ struct Client {
     var frozenUntil: Int64 = 0
     var attempts = 0
     var leftovers = World.Leftovers()
-    /// The registration that keeps heartbeats running while `leftovers` has work.
-    var leftoversSubscription: Session.MonitoredNodeID?
     /// The member that the client most recently left early, until it returns there.
     var abandonedMember: MemberID?
     /// Whether the client has left a member early and has not completed a quorum write since.
