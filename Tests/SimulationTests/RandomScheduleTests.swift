@@ -1,5 +1,7 @@
 import Testing
 
+@testable import ZooKeeperLocks
+
 extension SimulationTests {
     /// Runs long schedules with 3 to 50 contenders. Checks that conflicting bodies never overlap under valid leases,
     /// tokens increase, no contender overtakes one ahead of it, no znode is orphaned and every waiter finishes.
@@ -22,6 +24,7 @@ extension SimulationTests {
                 "\(profile.rawValue): \(summary.schedules) schedules, \(summary.grants) grants (\(summary.grantsWithoutList) without a listing),",
                 "\(summary.watchesJoined) watches shared, \(summary.sessionsEnded) sessions lost,",
                 "\(summary.grantsPostponedAfterGap) grants postponed after a long gap,",
+                "\(summary.reconnectsAfterGap) reconnects for a new lease,",
                 summary.outsideGuarantee > 0
                     ? "\(summary.outsideGuarantee) provisional leases that did not survive a stall," : "",
                 "\(summary.failures.count) violations, \(ContinuousClock.now - start)")
@@ -55,9 +58,43 @@ extension SimulationTests {
             }
             let summary = await runner.run(1..<(Budget.isFull ? 501 : 7))
             print(
-                "\(summary.schedules) schedules, \(summary.grantsPostponedAfterGap) grants postponed after a long gap")
+                "\(summary.schedules) schedules, \(summary.grantsPostponedAfterGap) grants postponed after a long gap,",
+                "\(summary.reconnectsAfterGap) reconnects for a new lease")
             #expect(summary.failures.isEmpty)
             #expect(summary.grantsPostponedAfterGap > 0)
+            #expect(summary.reconnectsAfterGap > 0)
+        }
+
+        /// The only contender arrives at the end of a stall that the connection survives, but that no lease can bridge.
+        @Test func reconnectAfterGapGrantsLockSooner() {
+            func grantDelay(seed: UInt64, reconnects: Bool) -> Int64 {
+                var setting = Setting()
+                (setting.clients, setting.contenders, setting.timeoutPercent) = (1, 0, 0)
+                (setting.clientDelay, setting.memberDelay, setting.reconnectDelay) = (1...4, 1...4, 0)
+                setting.reconnectsAfterGap = reconnects
+                var world = World(setting, seed: seed)
+                world.advance(to: setting.timeout / 2)
+                let end = world.clients[0].lastReceived + setting.timeout * 5 / 8
+                world.clients[0].frozenUntil = end
+                world.advance(to: end)
+                world.contenders = [
+                    .init(number: 0, client: 0, onlyIfAvailable: false, policy: .exclusive, rules: .none)
+                ]
+                world.arrive(0)
+                for time in stride(from: end, to: end + setting.timeout, by: 10) where world.checker.grants == 0 {
+                    world.advance(to: time)
+                }
+                #expect(world.checker.violations.isEmpty)
+                #expect(world.checker.grants == 1)
+                #expect(world.checker.reconnectsAfterGap == (reconnects ? 1 : 0))
+                return world.now - end
+            }
+            for seed in 1...UInt64(Budget.isQuick ? 1 : 10) {
+                let (with, without) = (
+                    grantDelay(seed: seed, reconnects: true), grantDelay(seed: seed, reconnects: false)
+                )
+                #expect(2 * with < without, "seed \(seed)")
+            }
         }
 
         @Test func sameSeedProducesSameTrace() async {

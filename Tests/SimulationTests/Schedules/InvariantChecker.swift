@@ -32,6 +32,8 @@ struct InvariantChecker {
     var grantsWithoutList = 0
     /// The number of times that only a long gap between responses prevented a grant. See `LeaseIntervals.longestGap`.
     var grantsPostponedAfterGap = 0
+    /// The number of connections that were replaced because of such a gap.
+    var reconnectsAfterGap = 0
     /// The number of watches that were shared instead of requested.
     var watchesJoined = 0
     var sessionsEnded = 0

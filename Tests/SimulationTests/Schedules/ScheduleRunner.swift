@@ -10,6 +10,7 @@ struct ScheduleRunner: Sendable {
         var grants = 0
         var grantsWithoutList = 0
         var grantsPostponedAfterGap = 0
+        var reconnectsAfterGap = 0
         var watchesJoined = 0
         /// The number of schedules that ended early because a provisional lease did not survive a stall.
         var outsideGuarantee = 0
@@ -22,6 +23,7 @@ struct ScheduleRunner: Sendable {
             grants += other.grants
             grantsWithoutList += other.grantsWithoutList
             grantsPostponedAfterGap += other.grantsPostponedAfterGap
+            reconnectsAfterGap += other.reconnectsAfterGap
             watchesJoined += other.watchesJoined
             outsideGuarantee += other.outsideGuarantee
             sessionsEnded += other.sessionsEnded
@@ -55,6 +57,7 @@ struct ScheduleRunner: Sendable {
             summary.grants += world.checker.grants
             summary.grantsWithoutList += world.checker.grantsWithoutList
             summary.grantsPostponedAfterGap += world.checker.grantsPostponedAfterGap
+            summary.reconnectsAfterGap += world.checker.reconnectsAfterGap
             summary.watchesJoined += world.checker.watchesJoined
             if world.checker.isOutsideGuarantee { summary.outsideGuarantee += 1 }
             summary.sessionsEnded += world.checker.sessionsEnded

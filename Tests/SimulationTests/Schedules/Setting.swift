@@ -41,6 +41,8 @@ struct Setting: Hashable, Sendable {
     var tickIsKnown = false
     /// Whether the lock is granted only under a lease that two quorum writes have confirmed.
     var confirmed = false
+    /// Whether a client replaces its connection when a gap keeps its lease from being extended, as in production.
+    var reconnectsAfterGap = true
 
     var meanArrivalTime: Int64 = 1000
     /// If set, the contenders of a client start one after another, usually immediately and otherwise after a pause with

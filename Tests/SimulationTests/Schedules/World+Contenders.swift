@@ -142,6 +142,7 @@ extension World {
                 let delete = ServerRequest.delete(Self.path.appending(unchecked: name), version: nil)
                 return submit(delete, for: .contender(number, entry: entry, operation), client)
             }
+            if case .verify = action { reconnectIfLeaseIsStuck(client) }
             let leaves = recordDeleteSent(client, number, operation)
             return submit(request, for: .contender(number, entry: entry, operation), client, leaves: leaves)
         }

@@ -58,6 +58,31 @@ extension World {
         return clients[number].lease.add(node)
     }
 
+    // MARK: Reconnecting after a gap
+
+    /// Starts to replace the connection, as `Session.reconnectIfLeaseIsStuck` does.
+    mutating func reconnectIfLeaseIsStuck(_ number: Int) {
+        guard setting.reconnectsAfterGap, let connection = clients[number].link.connection,
+            clients[number].lease.beginReconnect(at: uptime)
+        else { return }
+        note("client \(number) drains its connection after a gap")
+        submit(.exists(.root, watch: false), for: .lastRead(connection), number, timeout: clients[number].timeout)
+    }
+
+    /// Leaves the drained connection, and checks that this costs neither a grant nor a request.
+    mutating func completeLastRead(_ request: Client.Request) {
+        guard case .lastRead(let connection) = request.sender, let number = client(on: connection) else { return }
+        for holder in contenders where holder.client == number && holder.isInBody && !holder.isLost {
+            checker.report("client \(number) reconnects at \(now) ms, while c\(holder.number) holds the lock")
+        }
+        for pending in clients[number].outstanding where !pending.isAbandoned {
+            checker.report("client \(number) reconnects at \(now) ms, which fails \(pending.request)")
+        }
+        checker.reconnectsAfterGap += 1
+        clients[number].preferredMember = model.connections[connection]?.member
+        dropConnection(number)
+    }
+
     // MARK: The timer
 
     mutating func scheduleRenewal(_ number: Int) {

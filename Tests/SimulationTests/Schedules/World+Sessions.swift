@@ -26,6 +26,8 @@ struct Client {
         /// The watch on the lock path with the given attempt number. See `UncontendedFastPath`.
         case vacancy(Int)
         case read
+        /// The read that drains a connection before the client replaces it.
+        case lastRead(ConnectionID)
         case followerTouch
         case touchCheck(Int, entry: Int)
         case leftovers(client: Int, session: Int64, World.Leftovers.Query)
@@ -84,6 +86,8 @@ struct Client {
     var abandonedMember: MemberID?
     /// Whether the client has left a member early and has not completed a quorum write since.
     var isMoving = false
+    /// The member that the next connection attempt tries first.
+    var preferredMember: MemberID?
 
     init(number: Int, _ setting: Setting, rules: SimulationBugs) {
         self.number = number
@@ -114,7 +118,8 @@ extension World {
     mutating func reconnect(_ number: Int, _ attempt: Int) {
         guard clients[number].link == .down, clients[number].attempts == attempt else { return }
         let members = model.members.keys.sorted().filter { model.members[$0]?.isServing == true }
-        guard let member = random.element(of: members), let connection = model.open(with: member) else {
+        let preferred = clients[number].preferredMember.take()
+        guard let member = preferred ?? random.element(of: members), let connection = model.open(with: member) else {
             return scheduleReconnect(number, in: 50)
         }
         clients[number].lease.clock.recordNoConnection(at: uptime)
@@ -212,17 +217,15 @@ extension World {
         note("client \(number) is connected, session \(session)")
         clients[number].session = session
         clients[number].timeout = timeout
-        clients[number].lease.connected(timeout: .milliseconds(timeout))
         if clients[number].acl == [.creator] {
             model.send(.authenticate(.digest(user: "c\(number)", password: "")), on: connection)
         }
         if let packet = clients[number].watches.packet(lastZxid: clients[number].lastZxid) {
             model.send(.setWatches(packet), on: connection)
         }
+        sendParked(number)
         clients[number].link = .connected(connection)
-        let parked = clients[number].parked
-        clients[number].parked = []
-        for request in parked { send(request, number) }
+        clients[number].lease.connected(timeout: .milliseconds(timeout))
         clients[number].lease.lastRequestTime = uptime
         clients[number].lease.lastHeartbeat = nil
         scheduleRenewal(number)
@@ -250,6 +253,7 @@ extension World {
         }
         if request.request.isWrite, result.code == nil { countCompletedMove(number) }
         completeLeftoversRequest(request, result.mapError { RequestFailure($0.code) })
+        completeLastRead(request)
         shareListing(in: result, number)
         completeTouchRead(request, result.mapError { RequestFailure($0.code) }, number)
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
@@ -291,6 +295,7 @@ extension World {
 
     mutating func fail(_ request: Client.Request, _ code: ZooKeeperError.Code, isSent: Bool) {
         completeHeartbeat(request)
+        completeLastRead(request)
         completeLeftoversRequest(request, .failure(RequestFailure(code)))
         guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {
             return
@@ -309,7 +314,25 @@ extension World {
             number: nextNumber(), sender: sender, request: request, start: now,
             deadline: now + (timeout ?? 2 * setting.timeout), leaves: leaves)
         request.isThrottled = setting.throttled > 0 && !faultsStopped && random.chance(setting.throttled)
-        clients[number].link.isConnected ? send(request, number) : clients[number].parked.append(request)
+        let isParked =
+            if case .lastRead = sender { false } else {
+                !clients[number].link.isConnected || clients[number].lease.isReconnecting
+            }
+        isParked ? clients[number].parked.append(request) : send(request, number)
+    }
+
+    /// Sends the parked requests in order, except for the creates of calls that have ended. See `RequestOwner`.
+    private mutating func sendParked(_ number: Int) {
+        while !clients[number].parked.isEmpty {
+            let request = clients[number].parked.removeFirst()
+            if case .contender(let contender, _, .ofMachine(.create)) = request.sender,
+                contenders[contender].machine.exitReason != nil
+            {
+                fail(request, .connectionLost, isSent: false)
+            } else {
+                send(request, number)
+            }
+        }
     }
 
     private mutating func send(_ request: Client.Request, _ number: Int) {
