@@ -49,14 +49,20 @@ extension SimulationTests {
         }
 
         /// Connections stall for about as long as a lease can bridge, while their contenders wait for the lock.
-        @Test func longGapBetweenResponsesPostponesGrants() async {
-            let runner = ScheduleRunner { _ in
+        @Test func longGapBetweenResponsesPostponesGrantsAndCausesReconnects() async {
+            let runner = ScheduleRunner { seed in
                 var setting = Setting()
                 (setting.contenders, setting.timeoutPercent, setting.meanHoldTime) = (12, 0, 300)
-                (setting.freezes, setting.freezeLength) = (300, setting.timeout / 2)
+                (setting.freezes, setting.freezeLength) = (300, setting.timeout / 4)
+                setting.shortestFreeze = setting.timeout / 2
+                // With permits, one contender can need a lease while another of the same client holds a grant.
+                if seed % 2 == 0 { (setting.recipe, setting.meanHoldTime) = (.semaphore(permits: 4, most: 1), 1000) }
+                if seed % 3 == 0 { setting.backgroundRequestInterval = 100 }
+                if seed % 5 == 0 { (setting.breaks, setting.timeoutPercent) = (1000, 25) }
+                (setting.confirmed, setting.length) = (seed % 7 == 0, 6000)
                 return setting
             }
-            let summary = await runner.run(1..<(Budget.isFull ? 501 : 7))
+            let summary = await runner.run(1..<(Budget.isFull ? 501 : Budget.isQuick ? 4 : 31))
             print(
                 "\(summary.schedules) schedules, \(summary.grantsPostponedAfterGap) grants postponed after a long gap,",
                 "\(summary.reconnectsAfterGap) reconnects for a new lease")

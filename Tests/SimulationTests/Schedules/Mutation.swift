@@ -195,12 +195,12 @@ enum Mutation: String, CaseIterable, Sendable {
         case .noRelayAllowance: 71
         case .grantFromBeforeTheReconnect: 68
         case .adoptTheOldSessionsNode: 60
-        case .syncAsRecoveryFlush: 36
+        case .syncAsRecoveryFlush: 304
         case .releaseRecordOfANonHead: 6
         case .newUUIDOnRetry: 3
         case .ownNodeNotChecked: 2
         case .downgradeInTwoSteps: 2
-        case .vacancyOfAnotherParent: 43
+        case .vacancyOfAnotherParent: 178
         case .vacancyBehindOtherReaders: 60
         case .vacancyFromBeforeTheReconnect: 11
         case .watchJoinedTooEarly: 89

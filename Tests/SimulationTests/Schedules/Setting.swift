@@ -66,6 +66,7 @@ struct Setting: Hashable, Sendable {
     /// A client's connection temporarily stops delivering messages.
     var freezes: Int64?
     var freezeLength: Int64 = 1500
+    var shortestFreeze: Int64 = 0
     /// A member is partitioned from the others.
     var partitions: Int64?
     /// Whether to tolerate a provisional lease that outlasts its session after a stall, a case that its guarantee

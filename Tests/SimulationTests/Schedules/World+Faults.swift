@@ -32,7 +32,7 @@ extension World {
             dropConnection(random.below(clients.count))
         case .freeze:
             let number = random.below(clients.count)
-            clients[number].frozenUntil = now + random.waiting(mean: setting.freezeLength)
+            clients[number].frozenUntil = now + max(setting.shortestFreeze, random.waiting(mean: setting.freezeLength))
             note("client \(number) receives nothing until \(clients[number].frozenUntil)")
         case .partition:
             guard model.partitions.isEmpty, let member = random.element(of: members) else { return }
