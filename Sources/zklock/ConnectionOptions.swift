@@ -23,6 +23,14 @@ struct ConnectionOptions: ParsableArguments {
 
     @Option(
         help: .init(
+            "The servers' tickTime, such as 500ms, which lets a holder survive longer outages. A value below the "
+                + "servers' is unsafe: check it with zklock doctor.",
+            valueName: "duration"),
+        transform: Duration.init(argument:))
+    var tickTime: Duration?
+
+    @Option(
+        help: .init(
             "A file that contains user:password on its first line "
                 + "(default: $ZKLOCK_AUTH_FILE; without a file, user:password is read from $ZKLOCK_AUTH).",
             valueName: "file"), completion: .file())
@@ -35,11 +43,17 @@ struct ConnectionOptions: ParsableArguments {
     static let defaultSessionTimeout = Duration.seconds(15)
     /// The range of session timeouts that the client can request.
     static let sessionTimeouts = Duration.seconds(1)...Duration.seconds(600)
+    /// The ticks that a server can have, and that fit four times into a session timeout.
+    private static let tickTimes = Duration.milliseconds(1)...sessionTimeouts.upperBound / 4
 
     mutating func validate() throws {
         if let sessionTimeout, !Self.sessionTimeouts.contains(sessionTimeout) {
             throw ValidationError(
                 "--session-timeout must be between 1 second and 10 minutes, but is \(sessionTimeout.brief)")
+        }
+        if let tickTime, !Self.tickTimes.contains(tickTime) {
+            throw ValidationError(
+                "--tick-time must be between 1ms and 150s, but is \(tickTime.brief): for tickTime=500, use 500ms")
         }
         _ = try chosenServers()
     }
@@ -66,6 +80,7 @@ struct ConnectionOptions: ParsableArguments {
     private func overrides(_ group: ServiceSettings.Group) -> Bool {
         switch group {
         case .sessionTimeout: sessionTimeout != nil
+        case .tickTime: tickTime != nil
         case .credential: hasDigestCredential
         case .tls: tls.isSpecified
         case .sasl: sasl.isSpecified
@@ -89,6 +104,7 @@ struct ConnectionOptions: ParsableArguments {
         configuration.sessionTimeout =
             self.sessionTimeout ?? [sessionTimeout, service.sessionTimeout].compactMap { $0 }.max()
             ?? Self.defaultSessionTimeout
+        configuration.tickTime = tickTime ?? service.tickTime
         configuration.followsReconfiguration =
             try Setting("ZOOKEEPER_FOLLOW_RECONFIGURATION", in: Environment.bytes)?.boolean() ?? false
         configuration.connectTimeout = .seconds(10)

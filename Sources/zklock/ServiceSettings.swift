@@ -15,11 +15,12 @@ struct ServiceSettings {
 
     /// A setting that zklock either takes from the service as a whole, or not at all.
     enum Group: CaseIterable {
-        case sessionTimeout, credential, tls, sasl
+        case sessionTimeout, tickTime, credential, tls, sasl
 
         fileprivate func contains(_ variable: String) -> Bool {
             switch self {
             case .sessionTimeout: variable == "ZOOKEEPER_SESSION_TIMEOUT"
+            case .tickTime: variable == "ZOOKEEPER_TICK_TIME"
             case .credential: variable == "ZOOKEEPER_USER" || variable == "ZOOKEEPER_PASSWORD"
             case .tls: variable.hasPrefix("ZOOKEEPER_TLS")
             case .sasl: variable.hasPrefix("ZOOKEEPER_SASL")
@@ -28,6 +29,7 @@ struct ServiceSettings {
     }
 
     var sessionTimeout: Duration?
+    var tickTime: Duration?
     var credentials: [Credential] = []
     var tls: TLS?
     var sasl: SASL?
@@ -51,7 +53,7 @@ struct ServiceSettings {
         return ServiceSettings(
             sessionTimeout: variables.keys.contains(where: Group.sessionTimeout.contains)
                 ? service.sessionTimeout : nil,
-            credentials: service.credentials, tls: service.tls, sasl: service.sasl)
+            tickTime: service.tickTime, credentials: service.credentials, tls: service.tls, sasl: service.sasl)
         #else
         throw ValidationError(
             "this build lacks the ConfigurationSupport trait, and cannot read \(serversVariable): set ZKLOCK_SERVERS")

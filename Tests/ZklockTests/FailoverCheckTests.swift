@@ -11,7 +11,8 @@ import Testing
     }
 
     private func findings(
-        _ servers: ServerTiming..., handshake: Double = 0.01, timeout: Int? = nil, copies: Int = 3, missing: Int = 0
+        _ servers: ServerTiming..., handshake: Double = 0.01, timeout: Int? = nil, copies: Int = 3, missing: Int = 0,
+        tick: Double? = nil
     ) -> [String] {
         let servers = servers.flatMap { repeatElement($0, count: copies) }
         let holders = [
@@ -20,7 +21,7 @@ import Testing
         ]
         return FailoverCheck(
             servers: servers, listedCount: servers.count + missing, holders: holders, handshake: .seconds(handshake),
-            write: .seconds(handshake / 6)
+            write: .seconds(handshake / 6), configuredTick: tick.map { .seconds($0) }
         )
         .findings.map(\.text)
     }
@@ -35,6 +36,23 @@ import Testing
         #expect(
             texts[1].contains(
                 "set tickTime=500, syncLimit=3, initLimit=40, minSessionTimeout=4000, maxSessionTimeout=40000 on"))
+    }
+
+    @Test func longSyncLimitPassesOnlyIfTheHoldersKnowTheTick() {
+        let server = member(tick: 0.5, syncLimit: 8)
+        #expect(findings(server, handshake: 0.1, tick: 0.5).map { $0.prefix(2) } == ["ok", "ok"])
+        #expect(findings(server, tick: 3)[1].hasPrefix("hmm"))
+        let text = findings(server)[1]
+        #expect(text.hasPrefix("hmm") && text.contains("--tick-time 500ms") && text.contains("or set syncLimit=3"))
+        #expect(findings(member(tick: 2, syncLimit: 5), tick: 2)[1].contains("set tickTime=500"))
+    }
+
+    @Test func slowHandshakeWithAKnownTickGetsATimeoutThatKeepsTheLongSyncLimit() throws {
+        let server = member(tick: 0.5, syncLimit: 8)
+        let text = findings(server, handshake: 0.9, tick: 0.5)[1]
+        #expect(!text.contains("syncLimit="))
+        let timeout = try #require(text.firstMatch(of: /--session-timeout (\d+)s/).flatMap { Int($0.1) })
+        #expect(findings(server, handshake: 0.9, timeout: timeout, tick: 0.5).allSatisfy { $0.hasPrefix("ok") })
     }
 
     @Test func shortTickNeedsOnlyANewSyncLimit() {

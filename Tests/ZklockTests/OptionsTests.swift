@@ -17,6 +17,15 @@ import ZooKeeper
         #expect(command.options.command == ["ls", "-l", "--"])
     }
 
+    @Test func runWithATickWarnsOnlyBelowFourTicks() throws {
+        let arguments = ["run", "--tick-time", "2s", "--session-timeout", "5s", "/x", "--", "ls"]
+        let command = try #require(Zklock.parseAsRoot(arguments) as? RunCommand)
+        let plan = try command.options.plan(command.connection)
+        #expect(plan.configuration.tickTime == .seconds(2))
+        #expect(plan.warning(granted: .seconds(5))?.contains("--session-timeout 8s") == true)
+        #expect(plan.warning(granted: .seconds(8)) == nil)
+    }
+
     private static let invalidArguments: [([String], String)] = [
         (["run", "/x"], "command"), (["run", "/x", "--"], "command"),
         (["run", "x", "--", "ls"], "'x' is not a valid"),
@@ -25,6 +34,7 @@ import ZooKeeper
         (["run", "--conflict-exit-code", "256", "/x", "--", "ls"], "0 to 255"),
         (["run", "--kill-after", "5s", "--session-timeout", "20s", "/x", "--", "ls"], "a fifth"),
         (["run", "--session-timeout", "500ms", "/x", "--", "ls"], "1 second"),
+        (["doctor", "--tick-time", "500"], "use 500ms"), (["doctor", "--tick-time", "0"], "between 1ms"),
         (["run", "--quiet", "--verbose", "/x", "--", "ls"], "both"),
         (["run", "--timeout", "soon", "/x", "--", "ls"], "soon"),
         (["run", "--shared", "--permits", "2", "/x", "--", "ls"], "both"),

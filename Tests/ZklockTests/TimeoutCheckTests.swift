@@ -32,6 +32,18 @@ import Testing
         #expect(verdict(12, server(tick: 2), server(tick: 5), server()).hasPrefix("BAD"))
     }
 
+    @Test func configuredTickBelowThatOfAnyServerIsAnError() {
+        func verdict(_ servers: ServerTiming...) -> String {
+            TimeoutCheck(servers: servers).finding(configuredTick: .milliseconds(500)).text
+        }
+        let mixed = verdict(server(tick: 0.5), server(tick: 2), server())
+        #expect(mixed.hasPrefix("BAD") && mixed.contains("--tick-time 2000ms") && !mixed.contains("conf command"))
+        let inferred = verdict(server(4...40))
+        #expect(inferred.hasPrefix("BAD") && inferred.contains("conf command"))
+        #expect(verdict(server(tick: 0.5)).hasPrefix("ok") && verdict(server(tick: 0.2)).hasPrefix("ok"))
+        #expect(verdict(server(tick: 0.5), server()).hasPrefix("hmm") && verdict().hasPrefix("hmm"))
+    }
+
     @Test func recommendationIsNeverBelowFourTicks() {
         #expect(verdict(12, server(tick: 3.1)).contains("--session-timeout 13s"))
         #expect(verdict(60, server(tick: 10)).contains("40.0 s would be enough"))

@@ -17,6 +17,7 @@ extension ZooKeeperClient.Configuration {
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout``, in seconds |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
+    /// | `tick.time` | `ZOOKEEPER_TICK_TIME` | ``tickTime``, in seconds |
     /// | `ephemeral.limit` | `ZOOKEEPER_EPHEMERAL_LIMIT` | ``maximumEphemeralBytes`` |
     /// | `waiting.limit` | `ZOOKEEPER_WAITING_LIMIT` | ``maximumWaitingCalls`` |
     /// | `transport` | `ZOOKEEPER_TRANSPORT` | ``transport``: `c` or `nio` |
@@ -58,6 +59,7 @@ extension ZooKeeperClient.Configuration {
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
         timeoutsWithoutUnit = (requestTimeout, connectTimeout)
+        tickTime = try Self.tick("tick.time", config)
         maximumEphemeralBytes = try Self.count(of: "bytes", "ephemeral.limit", config) ?? maximumEphemeralBytes
         maximumWaitingCalls = try Self.count(of: "calls", "waiting.limit", config)
         switch (try Self.string("user", config), try Self.string("password", config, isSecret: true)) {
@@ -192,6 +194,17 @@ extension ZooKeeperClient.Configuration {
             throw invalidSetting("'\(text)' is not a valid \(key): set it to a number of seconds")
         }
         return .seconds(seconds)
+    }
+
+    /// Rejects a tick that is too long for any session timeout. It was probably copied from `zoo.cfg`, in milliseconds.
+    private static func tick(_ key: ConfigKey, _ config: ConfigReader) throws -> Duration? {
+        guard let tick = try seconds(key, config) else { return nil }
+        let longest = sessionTimeouts.upperBound / 4
+        guard tick >= .milliseconds(1), tick <= longest else {
+            throw invalidSetting(
+                "\(key) must be between 0.001 and \(longest), but is \(tick): for tickTime=500, set it to 0.5")
+        }
+        return tick
     }
 
     private static func count(of unit: String, _ key: ConfigKey, _ config: ConfigReader) throws -> Int? {

@@ -16,7 +16,7 @@ struct DoctorCommand: AsyncParsableCommand {
             A session timeout of less than four server ticks is an error, because two clients can then hold a lock at \
             the same time. The tick is read with the four-letter command conf. If a server does not allow that \
             command, the tick is inferred from the minimum and maximum session timeouts that it grants, or reported as \
-            unknown.
+            unknown. A --tick-time below the servers' tick is an error too.
 
             It also estimates whether a holder would keep its lock if its server stalled or the leader went silent, \
             from the servers' syncLimit and the time that it takes to open a session.
@@ -45,6 +45,7 @@ struct DoctorCommand: AsyncParsableCommand {
         checkLibrary(&findings)
         checkVerifier(configuration.tls, &findings)
         let check = await checkMembers(tls: configuration.tls, &findings)
+        if let tick = configuration.tickTime { findings.add(check.finding(configuredTick: tick)) }
         do {
             let client = try await ZooKeeperClient.connect(configuration)
             findings.ok("connected to \(client.connectedServer ?? "?")")
@@ -239,7 +240,7 @@ struct DoctorCommand: AsyncParsableCommand {
         ]
         let check = FailoverCheck(
             servers: servers, listedCount: ServerProbe.servers(in: connection.connectString).count, holders: holders,
-            handshake: handshake, write: write)
+            handshake: handshake, write: write, configuredTick: configuration.tickTime)
         for finding in check.findings { findings.add(finding) }
     }
 

@@ -6,7 +6,7 @@ import _ZooKeeperToolArguments
 ///
 /// The estimates follow the steps of the client's `FailoverPolicy`, for a lease with the least time that it can have.
 struct FailoverCheck {
-    /// A kind of client, which has the default settings apart from its session timeout.
+    /// A kind of client, which has the default settings apart from its session timeout and tick.
     struct Holder {
         var name: String
         var sessionTimeout: Duration
@@ -14,13 +14,24 @@ struct FailoverCheck {
         var killAfter: Duration?
 
         /// The time from a heartbeat until the holder is stopped.
-        fileprivate var available: Duration {
-            sessionTimeout / 3 - min(killAfter ?? .zero, RunPlan.maximumKillAfter(of: sessionTimeout))
+        fileprivate func available(tick: Duration?) -> Duration {
+            remainingLease(tick: tick) - min(killAfter ?? .zero, RunPlan.maximumKillAfter(of: sessionTimeout))
         }
 
         /// A quarter of the time that the client plans with.
-        fileprivate var step: Duration {
-            (available - (killAfter == nil ? .zero : RunPlan.margin(of: sessionTimeout))) / 4
+        fileprivate func step(tick: Duration?) -> Duration {
+            let margin = killAfter == nil ? .zero : RunPlan.margin(of: sessionTimeout)
+            return min(available(tick: tick) - margin, sessionTimeout / 3) / 4
+        }
+
+        /// The time from a heartbeat until the lease reaches its stop margin.
+        private func remainingLease(tick: Duration?) -> Duration {
+            guard let tick else { return sessionTimeout / 3 }
+            // A lease counts from a request that preceded the last two quorum writes by at least half a tick. Those
+            // writes are one period apart, or about 1/11 of the session timeout if the lease is new.
+            let period = sessionTimeout / Session.renewalsPerTimeout
+            let age = period * 2 + max(period, tick / 2 + sessionTimeout / 11)
+            return max(sessionTimeout / 3, sessionTimeout - age - RunPlan.margin(of: sessionTimeout))
         }
     }
 
@@ -33,12 +44,23 @@ struct FailoverCheck {
     var handshake: Duration
     /// The usual duration of a write.
     var write: Duration
+    /// The `tickTime` in the configuration of the holders.
+    var configuredTick: Duration?
 
     private static let recommendedTick = Duration.milliseconds(500)
     private static let recommendedSyncTimeout = recommendedTick * 3
+    /// The limit of the profile for network disks, whose clients must know the tick.
+    private static let tolerantSyncTimeout = recommendedTick * 8
     private static let procedure = "\"Change the tick and syncLimit\" in zk-config/ensemble/RUNBOOK.md"
 
     private var syncTimeout: Duration? { servers.compactMap(\.syncTimeout).max() }
+    /// The longest wait for a silent leader that the advice leaves unchanged.
+    private var acceptedSyncTimeout: Duration {
+        guard configuredTick != nil, let syncTimeout, syncTimeout <= Self.tolerantSyncTimeout else {
+            return Self.recommendedSyncTimeout
+        }
+        return syncTimeout
+    }
     private var znodeCount: Int32 { servers.map(\.znodeCount).max() ?? 0 }
     /// An estimate of the time in which a new leader writes its snapshot, before it serves requests.
     private var snapshot: Duration { .microseconds(2) * znodeCount }
@@ -86,13 +108,24 @@ struct FailoverCheck {
                 "raise syncLimit until it lasts \(Self.recommendedSyncTimeout.brief)")
         }
         var advice: [String] = []
-        if wait > Self.recommendedSyncTimeout, let slowest = members.first(where: { $0.syncTimeout == wait }) {
+        if wait > acceptedSyncTimeout, let slowest = members.first(where: { $0.syncTimeout == wait }) {
             advice.append("set \(Self.settings(for: slowest)) on all members, in the steps of \(Self.procedure)")
         }
-        if losers(afterSyncTimeout: min(wait, Self.recommendedSyncTimeout)) != nil { advice.append(timeoutAdvice) }
+        if losers(afterSyncTimeout: min(wait, acceptedSyncTimeout)) != nil { advice.append(timeoutAdvice) }
         return .warning(
             "\(names) can lose a lock if the leader goes silent: \(reason), and opening a session takes "
-                + handshake.brief, advice.joined(separator: "; also "))
+                + handshake.brief, (tickAdvice.map { "\($0); or " } ?? "") + advice.joined(separator: "; also "))
+    }
+
+    /// The advice for clients that do not know the tick, if the servers have the profile for network disks.
+    private var tickAdvice: String? {
+        guard configuredTick == nil, let wait = syncTimeout, wait > Self.recommendedSyncTimeout,
+            wait <= Self.tolerantSyncTimeout, let tick = TimeoutCheck(servers: servers).tick
+        else { return nil }
+        var informed = self
+        informed.configuredTick = tick
+        let isEnough = informed.losers(afterSyncTimeout: wait) == nil
+        return TimeoutCheck.advice(toUseTick: tick) + (isEnough ? "" : ", then run doctor again")
     }
 
     /// Returns the settings that shorten the wait for a silent leader, and keep the server's other limits.
@@ -112,10 +145,11 @@ struct FailoverCheck {
 
     /// - Parameter wait: How long the followers wait for a silent leader, or `nil` if another server has stalled.
     private func survives(_ holder: Holder, afterSyncTimeout wait: Duration?) -> Bool {
+        let (step, available) = (holder.step(tick: configuredTick), holder.available(tick: configuredTick))
         // During the election, the probe can spend one attempt on the old leader.
-        let start = wait.map { $0 + snapshot + min(holder.step, .seconds(1)) * 1.5 } ?? holder.step
+        let start = wait.map { $0 + snapshot + min(step, .seconds(1)) * 1.5 } ?? step
         // The probe connects and commits twice, and then the session connects and commits.
-        return max(start, holder.step) + holder.step / 2 + handshake * 2 + write * 3 <= holder.available
+        return max(start, step) + step / 2 + handshake * 2 + write * 3 <= available
     }
 
     private func losers(afterSyncTimeout wait: Duration?) -> String? {
@@ -126,7 +160,7 @@ struct FailoverCheck {
 
     /// One session timeout for both failures, assuming that the advice for the servers is followed too.
     private var timeoutAdvice: String {
-        let wait = syncTimeout.map { min($0, Self.recommendedSyncTimeout) }
+        let wait = syncTimeout.map { min($0, acceptedSyncTimeout) }
         // Recommend a margin, so that the next measurement does not lead to another warning.
         var slower = self
         (slower.handshake, slower.write) = (handshake * 1.2, write * 1.2)

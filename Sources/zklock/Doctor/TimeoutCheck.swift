@@ -7,7 +7,7 @@ struct TimeoutCheck {
     var servers: [ServerTiming]
 
     /// The longest known tick.
-    private var tick: Duration? { servers.compactMap(\.tick).max() }
+    var tick: Duration? { servers.compactMap(\.tick).max() }
     private var isTickKnown: Bool { !servers.isEmpty && servers.allSatisfy { $0.tick != nil } }
 
     /// The longest session timeout that the client accepts from a server.
@@ -59,6 +59,30 @@ struct TimeoutCheck {
             "raise its maxSessionTimeout to at least \(setting(tick * 4)), or lower its tickTime")
     }
 
+    /// Checks the tick that the client was configured with.
+    func finding(configuredTick configured: Duration) -> Finding {
+        let text = "configured tick \(configured.brief)"
+        if let tick, configured < tick {
+            return .failure(
+                "\(text): less than the servers' \(tick.brief), so two clients can hold a lock at the same time",
+                Self.advice(toUseTick: tick) + inferredTickAdvice)
+        }
+        guard isTickKnown, let tick else {
+            return .warning(
+                "\(text): cannot be checked, because the servers' tick is unknown",
+                "make sure that no server has a longer tickTime, or \(Self.allowConf)")
+        }
+        return .ok(configured == tick ? text : "\(text): longer than the servers' \(tick.brief), which is safe")
+    }
+
+    static func advice(toUseTick tick: Duration) -> String {
+        "use --tick-time \(setting(tick))ms, and set the same tickTime in applications"
+    }
+
+    private var inferredTickAdvice: String {
+        servers.contains { $0.reportedTick == tick } ? "" : "; if the tick is shorter, \(Self.allowConf)"
+    }
+
     /// Checks the session timeout that the servers have granted.
     ///
     /// - Parameter worstWrite: The duration of the slowest write that was measured.
@@ -69,9 +93,7 @@ struct TimeoutCheck {
         if let tick, granted < tick * 4 {
             return .failure(
                 "\(text): less than 4 ticks of \(tick.brief), so two clients can hold a lock at the same time",
-                advice(toUse: wanted)
-                    + (servers.contains { $0.reportedTick == tick }
-                        ? "" : "; if the tick is shorter, \(Self.allowConf)"))
+                advice(toUse: wanted) + inferredTickAdvice)
         }
         guard isTickKnown, let tick else {
             let isAtMinimum = granted > requested || servers.contains { $0.timeouts?.lowerBound == granted }

@@ -59,8 +59,14 @@ struct RunPlan: Sendable {
     /// Returns the error message for a command that cannot be run.
     func launchErrorMessage(_ fault: LaunchFailure) -> String { "cannot run \(program): \(fault.reason)" }
 
-    /// Returns a warning if the servers have raised the session timeout.
+    /// Returns a warning if the session timeout may be shorter than four ticks.
     func warning(granted: Duration) -> String? {
+        if let tick = configuration.tickTime {
+            guard granted < tick * 4 else { return nil }
+            return "the session timeout of \(granted.brief) is less than 4 ticks of \(tick.brief), so two clients can "
+                + "hold \(path) at the same time: use --session-timeout \(TimeoutCheck.argument(tick * 4)), "
+                + "and check it with zklock doctor"
+        }
         let requested = configuration.sessionTimeout
         // Timeouts are negotiated in whole milliseconds.
         guard granted >= requested + .milliseconds(1) else { return nil }
