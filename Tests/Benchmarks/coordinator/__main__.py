@@ -10,8 +10,8 @@ import tempfile
 import time
 
 from . import (
-    contenders, cost, demand, demand_report, fleet, measure, overload, overload_report, plots, report, servers, targets, warmup,
-    workloads,
+    contenders, cost, demand, demand_report, faults, fleet, measure, overload, overload_report, plots, recovery, report, servers,
+    targets, warmup, workloads,
 )
 from .measure import say
 from .processes import ContenderFailed
@@ -49,14 +49,23 @@ def arguments():
         "--fleet", action="store_true",
         help=f"only the rate, latency and server writes of calls from {fleet.SESSIONS} sessions; fails if a call takes too many writes",
     )
+    parser.add_argument(
+        "--recovery", metavar="FAULTS", nargs="?", type=faults.parse, const="all",
+        help=f"only the recovery from faults at {recovery.RATE} calls a second; fails if a free key is reported as busy; "
+        f"faults: {','.join(fault.name for fault in faults.ALL)}, or groups such as frozen or 7; default: all",
+    )
     parser.add_argument("--peers", metavar="LIST", help=f"of {','.join(e.name for e in contenders.ALL[1:])}, or none; default: all")
     parser.add_argument("--earlier", metavar="COMMIT", help="have this package as it was at COMMIT take part, too")
     parser.add_argument("--workloads", metavar="LIST", help=f"of {','.join(groups)}, or one such as W3a-100; default: all")
     parser.add_argument("--output", metavar="DIR", default=os.path.join(contenders.HERE, "results"), help="where results go")
     options = parser.parse_args()
-    if options.demand or options.fleet:
+    if options.demand or options.fleet or options.recovery:
         mode, peers = ("--fleet", fleet.PEERS) if options.fleet else ("--demand", ())
-        modes = ("demand", "fleet", "overload", "cost", "counters", "workloads", "quick")
+        if options.recovery:
+            mode, peers = "--recovery", recovery.PEERS
+            if options.ensemble or options.round_trip:
+                parser.error("--recovery cannot be combined with --ensemble or --round-trip")
+        modes = ("demand", "fleet", "recovery", "overload", "cost", "counters", "workloads", "quick")
         if len(given := [f"--{name}" for name in modes if getattr(options, name)]) > 1:
             parser.error(f"{' and '.join(given)} cannot be combined")
         options.peers = options.peers or ",".join(peers) or "none"
@@ -154,6 +163,19 @@ def run_fleet(options: argparse.Namespace, bench: measure.Bench, behaviors: dict
     conclude(stem, document, [f"{row.call}, {row.load}: {row.writes:.2f} writes" for row in results if not row.is_met])
 
 
+def run_recovery(options: argparse.Namespace, directory: str, behaviors: dict[str, str]) -> None:
+    began, stem = time.monotonic(), os.path.join(options.output, "recovery")
+    os.makedirs(options.output, exist_ok=True)
+    try:
+        results, versions = recovery.measure(directory, [entry for entry in options.peers if not entry.missing], options.recovery)
+    except (ContenderFailed, measure.Failed) as problem:
+        sys.exit(f"the measurement failed: {problem}")
+    document = setup({}, behaviors, None, time.monotonic() - began) | {"versions": versions}
+    recovery.write(stem, document, results)
+    failed = [row for row in results if row.falsely_busy and row.library != "earlier"]
+    conclude(stem, document, [f"{row.library}, {row.fault}: {row.falsely_busy} calls reported a free key as busy" for row in failed])
+
+
 def conclude(stem: str, document: dict, failures: list[str]) -> None:
     say(f"\nmeasured in {document['seconds']} s; written: {stem}.*")
     if failures:
@@ -184,6 +206,8 @@ def main():
         if options.cost:
             return cost.measure(stack, directory, ours)
         say(f"installed and built in {time.monotonic() - began:.0f} s")
+        if options.recovery:
+            return run_recovery(options, directory, behaviors)
         began = time.monotonic()
         environment = servers.start(stack, directory, options.peers, options.ensemble, options.round_trip)
         environment["witness"] = stack.enter_context(contextlib.closing(measure.Witness(environment["zookeeper"].addresses[0])))

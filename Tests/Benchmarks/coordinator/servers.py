@@ -21,11 +21,36 @@ def four_letter_word(port, word):
     return answer.decode(errors="replace")
 
 
-class ZooKeeper:
+class Members:
+    """Servers that can restart with their data. `processes` and `_launches` have the same order."""
+
+    def __init__(self) -> None:
+        self.processes: list[subprocess.Popen[bytes]] = []
+        self._launches: list[tuple[list[str], str, int]] = []
+
+    def _add(self, command: list[str], home: str, port: int) -> None:
+        self._launches.append((command, home, port))
+        self.processes.append(self._spawn(command, home))
+
+    @staticmethod
+    def _spawn(command: list[str], home: str) -> subprocess.Popen[bytes]:
+        with open(os.path.join(home, "server.log"), "ab") as log:
+            return processes.spawn(command, log, stdin=subprocess.DEVNULL, stdout=log, cwd=home)
+
+    def restart(self, index: int) -> None:
+        """Kills a member if it is still running, starts it again, and waits until it serves."""
+        command, home, port = self._launches[index]
+        self.processes[index].kill()
+        self.processes[index].wait()
+        self.processes[index] = self._spawn(command, home)
+        processes.until(lambda: self._serves(port), f"the server on port {port} serves again")
+
+
+class ZooKeeper(Members):
     """One server whose writes do not wait for the disk, or three that each sync every write before they agree to it."""
 
     def __init__(self, directory, members):
-        self.processes = []
+        super().__init__()
         self.addresses = []
         self.data_directory = os.path.join(directory, "zookeeper-1", "data")
         client_ports = processes.free_ports(members)
@@ -68,9 +93,7 @@ class ZooKeeper:
                 "org.apache.zookeeper.server.quorum.QuorumPeerMain",
                 path,
             ]
-            log = open(os.path.join(home, "server.log"), "wb")
-            self.processes.append(processes.spawn(command, log, stdin=subprocess.DEVNULL, stdout=log, cwd=home))
-            log.close()
+            self._add(command, home, client_ports[index])
         try:
             for port in client_ports:
                 processes.until(lambda port=port: self._serves(port), f"the ZooKeeper server on port {port} serves")
@@ -87,6 +110,10 @@ class ZooKeeper:
             return "Mode:" in four_letter_word(port, "srvr")
         except OSError:
             return False
+
+    def leader(self) -> int:
+        """The index of the leader in `processes`."""
+        return ["Mode: leader" in four_letter_word(port, "srvr") for _, _, port in self._launches].index(True)
 
     def counter(self, name):
         """One of the counters that servers tell, of all members together."""
@@ -148,13 +175,13 @@ class _Single:
             processes.end(self.process)
 
 
-class Etcd:
+class Etcd(Members):
     """One member that does not sync, or three that do, as the ZooKeeper servers."""
 
     def __init__(self, directory, members):
         client_ports, peer_ports = processes.free_ports(members), processes.free_ports(members)
         cluster = ",".join(f"m{index}=http://127.0.0.1:{port}" for index, port in enumerate(peer_ports))
-        self.processes = []
+        super().__init__()
         self.addresses = [f"127.0.0.1:{port}" for port in client_ports]
         for index in range(members):
             home = os.path.join(directory, f"etcd-{index}")
@@ -166,17 +193,16 @@ class Etcd:
             command += ["--initial-cluster", cluster, "--log-level", "error", "--logger", "zap"]
             if members == 1:
                 command.append("--unsafe-no-fsync")
-            with open(os.path.join(home, "server.log"), "wb") as log:
-                self.processes.append(processes.spawn(command, log, stdin=subprocess.DEVNULL, stdout=log, cwd=home))
+            self._add(command, home, client_ports[index])
         try:
             for port in client_ports:
-                processes.until(lambda port=port: self._is_healthy(port), f"etcd on port {port} serves")
+                processes.until(lambda port=port: self._serves(port), f"etcd on port {port} serves")
         except BaseException:
             self.close()
             raise
 
     @staticmethod
-    def _is_healthy(port):
+    def _serves(port):
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/health", timeout=2) as answer:
                 return b"true" in answer.read()

@@ -53,6 +53,8 @@ public final class CuratorContender {
                 return new ArrivalsWorkload(session(0), request).perform();
             case "fleet":
                 return FleetWorkload.perform(this, request);
+            case "recovery":
+                return new RecoveryWorkload(request).perform(this);
             case "contend":
                 return contend(request);
             case "chain":

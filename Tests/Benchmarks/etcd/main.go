@@ -73,5 +73,7 @@ func awaitLength(path string, length int) {
 func main() {
 	timeout, addresses := arguments()
 	ttl, servers = int(timeout.Seconds()), addresses
-	serve(etcd{}, map[string]func(request) *answer{"keys": keys, "arrivals": arrivals, "fleet": fleet, "idle": idle})
+	serve(etcd{}, map[string]func(request) *answer{
+		"keys": keys, "arrivals": arrivals, "fleet": fleet, "recovery": recovery, "idle": idle,
+	})
 }

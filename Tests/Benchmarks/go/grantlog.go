@@ -19,6 +19,9 @@ type answer struct {
 	IdleCPU     int64   `json:"idle_cpu_ns"`
 	IdleElapsed int64   `json:"idle_elapsed_ns"`
 	Tally       *tally  `json:"tally,omitempty"`
+
+	Outcomes    []outcome   `json:"outcomes,omitempty"`
+	Connections [][]float64 `json:"connections,omitempty"`
 }
 
 // Who was granted the lock, in what order, and how long after the release before.

@@ -26,7 +26,27 @@ type request struct {
 	Rate       float64 `json:"rate"`
 
 	keysRequest
+	recoveryRequest
 	Schedule schedule `json:"schedule"`
+}
+
+type recoveryRequest struct {
+	Start   float64
+	Recipes map[string]struct {
+		Body    float64 `json:"body_seconds"`
+		Timeout float64 `json:"timeout_seconds"`
+	}
+	Calls []struct {
+		Due     float64
+		Session int
+		Recipe  string
+		Keys    []string
+	}
+}
+
+type outcome struct {
+	End      float64 `json:"end"`
+	Category string  `json:"category,omitempty"`
 }
 
 func must(err error) {
@@ -56,6 +76,7 @@ func serve(l library, own map[string]func(request) *answer) {
 		workloads[name] = workload
 	}
 	requests := bufio.NewScanner(os.Stdin)
+	requests.Buffer(nil, 1<<24)
 	answers := json.NewEncoder(os.Stdout)
 	for requests.Scan() {
 		r := request{Locks: 1, SettleMS: 300, Sessions: 8}

@@ -58,6 +58,7 @@ struct Contender {
         case .arrivals: try await arrivals(request, sessions)
         case .demand: try await demand(request, sessions)
         case .fleet: try await fleet(request, sessions)
+        case .recovery: try await recovery(request, sessions)
         case .backlog: try await backlog(request, sessions)
         case .contend: try await contend(request, sessions)
         case .chain: try await chain(request, sessions)

@@ -2,10 +2,10 @@ import Synchronization
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The recipe that the `demand` and `fleet` workloads call; see PROTOCOL.md.
+/// The recipe that the `demand`, `fleet` and `recovery` workloads call; see PROTOCOL.md.
 struct Recipe: Codable {
     enum Kind: String, Codable {
-        case lock, keyed, readWrite = "read-write", semaphore, batch
+        case lock, keyed, readWrite = "read-write", semaphore, batch, turns, multi, striped, once
     }
 
     var kind: Kind
@@ -16,6 +16,9 @@ struct Recipe: Codable {
     var timeoutSeconds: Double?
     /// The pause before a batch claim that waits tries again.
     var retrySeconds: Double?
+    /// The timeout of each attempt of a batch claim.
+    var claimSeconds: Double?
+    var maximumHoldSeconds: Double?
 }
 
 /// Calls a recipe with a body that sleeps, and counts the bodies that overlap although they must not.
@@ -24,6 +27,8 @@ final class RecipeCaller: Sendable {
     private let path: String
     /// How much of each key the running bodies occupy. A writer occupies the whole capacity, and other bodies one.
     private let occupied = Mutex<[String: Int]>([:])
+    /// When the latest body that sleeps ended, for each key.
+    private let lastHeld = Mutex<[String: ContinuousClock.Instant]>([:])
     private let capacity: Int
     let overlaps = Atomic(0)
 
@@ -37,6 +42,8 @@ final class RecipeCaller: Sendable {
     /// - Parameter keys: The keys or items. The other recipes use `path/key` for the first key.
     func call(_ keys: [String], writes: Bool = false, on client: ZooKeeperClient) async throws -> Double {
         let timeout = recipe.timeoutSeconds.map { Duration.seconds($0) }
+        let hold = recipe.maximumHoldSeconds.map { Duration.seconds($0) }
+        var first: String { "\(path)/\(keys[0])" }
         let weight = writes ? capacity : 1
 
         func run(_ lock: some Lockable) async throws -> Double {
@@ -45,13 +52,37 @@ final class RecipeCaller: Sendable {
         }
 
         switch recipe.kind {
-        case .lock: return try await run(client.lock("\(path)/\(keys[0])"))
-        case .semaphore: return try await run(client.semaphore("\(path)/\(keys[0])", permits: capacity))
+        case .lock: return try await run(client.lock(first, options: .init(maximumHold: hold)))
+        case .turns:
+            var options = DistributedLock.Options(maximumHold: hold)
+            options.fairness = .perProcess(maxConsecutive: 100)
+            return try await run(client.lock(first, options: options))
+        case .semaphore:
+            return try await run(client.semaphore(first, permits: capacity, options: .init(maximumHold: hold)))
         case .readWrite:
-            let lock = try client.readWriteLock("\(path)/\(keys[0])")
+            let lock = try client.readWriteLock(first, options: .init(maximumHold: hold))
             return try await run(writes ? lock.writeLock : lock.readLock)
-        case .keyed: return try await lock(keys, of: client.keyedLock(path), timeout: timeout) ?? 0
-        case .batch: return try await claim(keys, from: client.batchClaim(path), until: .now + (timeout ?? .zero))
+        case .keyed:
+            let keyed = try client.keyedLock(path, options: .init(maximumHold: hold))
+            return try await lock(keys, of: keyed, timeout: timeout) ?? 0
+        case .batch:
+            let batches = try client.batchClaim(path, options: .init(maximumHold: hold))
+            return try await claim(keys, from: batches, until: .now + (timeout ?? .zero))
+        case .multi:
+            let lock = try client.multiLock(keys.map { "\(path)/\($0)" }, options: .init(maximumHold: hold))
+            return try await lock.withLocks(timeout: timeout ?? .zero) { _ in try await body(keys) }
+        case .striped:
+            let lock = try client.stripedLock(path, stripes: 1024, options: .init(maximumHold: hold))
+            return try await lock.withLock(keys[0], timeout: timeout ?? .zero) { _ in try await body(keys) }
+        case .once:
+            let once = try client.runOnce(first, options: .init(maximumHold: hold))
+            return try await once.value(as: Double.self, timeout: timeout ?? .zero) { _ in try await body(keys) }
+        }
+    }
+
+    func hasHeld(anyOf keys: [String], since start: ContinuousClock.Instant) -> Bool {
+        keys.contains { key in
+            occupied.withLock { $0[key] != nil } || lastHeld.withLock { $0[key].map { $0 >= start } ?? false }
         }
     }
 
@@ -68,8 +99,9 @@ final class RecipeCaller: Sendable {
         -> Double
     {
         let (size, pause) = (recipe.batchSize ?? 1, Duration.seconds(recipe.retrySeconds ?? 1))
+        let timeout = recipe.claimSeconds.map { Duration.seconds($0) }
         while true {
-            let count = try await claim.withBatch(of: items, upTo: size) { batch in
+            let count = try await claim.withBatch(of: items, upTo: size, timeout: timeout) { batch in
                 let claimed = batch.items.map(\.id)
                 if !claimed.isEmpty { _ = try await body(claimed) }
                 return claimed.count
@@ -82,7 +114,9 @@ final class RecipeCaller: Sendable {
     private func body(_ keys: [String], _ weight: Int = 1) async throws -> Double {
         occupy(keys, weight)
         defer { occupy(keys, -weight) }
-        if let seconds = recipe.bodySeconds { try await Task.sleep(for: .seconds(seconds)) }
+        guard let seconds = recipe.bodySeconds else { return 1 }
+        defer { lastHeld.withLock { for key in keys { $0[key] = .now } } }
+        try await Task.sleep(for: .seconds(seconds))
         return 1
     }
 

@@ -3,7 +3,7 @@ import ZooKeeperLocks
 /// One request line from the coordinator; see the README. Fields that the workload does not need are omitted.
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
-        case cycle, revisit, keys, arrivals, demand, fleet, backlog, contend, chain, idle, hold, wait
+        case cycle, revisit, keys, arrivals, demand, fleet, recovery, backlog, contend, chain, idle, hold, wait
     }
 
     var workload: Workload
@@ -33,7 +33,12 @@ struct Request: Codable, Sendable {
     var unkeyed: Bool?
     var schedule: Arrivals.Schedule?
     var recipe: Recipe?
+    var recipes: [String: Recipe]?
     var calls: [ScheduledCall]?
+    /// The Unix time from which the times of the calls count.
+    var start: Double?
+    /// If `true`, each client also leads an election of its own.
+    var leads: Bool?
     /// The calls per second of all tasks together.
     var rate: Double?
     /// The keys that successive calls use instead of new ones.
@@ -75,6 +80,10 @@ struct Response: Codable, Sendable {
     var idleElapsedNs: Int64?
     var tally: Arrivals.Tally?
     var outcomes: [ScheduledCall.Outcome]?
+    /// The times at which each client connected.
+    var connections: [[Double]]?
+    /// The number of times that a client became a leader.
+    var terms: Int?
 }
 
 extension Duration {

@@ -18,14 +18,20 @@ actor Sessions {
     /// its sessions in the same way.
     func first(_ count: Int) async throws -> [ZooKeeperClient] {
         while clients.count < count {
-            var configuration = ZooKeeperClient.Configuration(servers: servers[clients.count % servers.count])
-            configuration.sessionTimeout = timeout
-            configuration.behaviorVersion = behavior
-            configuration.logger.logLevel = .error
-            configuration.maximumWaitingCalls = getenv("ZOOKEEPER_WAITING_LIMIT").flatMap { Int(String(cString: $0)) }
-            clients.append(try await ZooKeeperClient.connect(configuration))
+            let limit = getenv("ZOOKEEPER_WAITING_LIMIT").flatMap { Int(String(cString: $0)) }
+            clients.append(try await connect(to: servers[clients.count % servers.count], waitingLimit: limit))
         }
         return Array(clients.prefix(count))
+    }
+
+    /// Returns a client outside the pool, which uses all servers by default.
+    func connect(to server: String? = nil, waitingLimit: Int?) async throws -> ZooKeeperClient {
+        var configuration = ZooKeeperClient.Configuration(servers: server ?? servers.joined(separator: ","))
+        configuration.sessionTimeout = timeout
+        configuration.behaviorVersion = behavior
+        configuration.logger.logLevel = .error
+        configuration.maximumWaitingCalls = waitingLimit
+        return try await ZooKeeperClient.connect(configuration)
     }
 
     func close() async {
