@@ -20,7 +20,7 @@ struct ServiceSettings {
         fileprivate func contains(_ variable: String) -> Bool {
             switch self {
             case .sessionTimeout: variable == "ZOOKEEPER_SESSION_TIMEOUT"
-            case .tickTime: variable == "ZOOKEEPER_TICK_TIME"
+            case .tickTime: variable == "ZOOKEEPER_SERVER_TICK"
             case .credential: variable == "ZOOKEEPER_USER" || variable == "ZOOKEEPER_PASSWORD"
             case .tls: variable.hasPrefix("ZOOKEEPER_TLS")
             case .sasl: variable.hasPrefix("ZOOKEEPER_SASL")

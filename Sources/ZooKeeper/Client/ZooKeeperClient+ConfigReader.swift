@@ -17,7 +17,7 @@ extension ZooKeeperClient.Configuration {
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout``, in seconds |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
-    /// | `tick.time` | `ZOOKEEPER_TICK_TIME` | ``tickTime``, in seconds |
+    /// | `server.tick` | `ZOOKEEPER_SERVER_TICK` | ``tickTime``, in seconds |
     /// | `ephemeral.limit` | `ZOOKEEPER_EPHEMERAL_LIMIT` | ``maximumEphemeralBytes`` |
     /// | `waiting.limit` | `ZOOKEEPER_WAITING_LIMIT` | ``maximumWaitingCalls`` |
     /// | `transport` | `ZOOKEEPER_TRANSPORT` | ``transport``: `c` or `nio` |
@@ -59,7 +59,7 @@ extension ZooKeeperClient.Configuration {
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
         timeoutsWithoutUnit = (requestTimeout, connectTimeout)
-        tickTime = try Self.tick("tick.time", config)
+        tickTime = try Self.tick("server.tick", config)
         maximumEphemeralBytes = try Self.count(of: "bytes", "ephemeral.limit", config) ?? maximumEphemeralBytes
         maximumWaitingCalls = try Self.count(of: "calls", "waiting.limit", config)
         switch (try Self.string("user", config), try Self.string("password", config, isSecret: true)) {

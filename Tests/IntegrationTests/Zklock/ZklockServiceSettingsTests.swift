@@ -40,7 +40,7 @@ import ZooKeeperTestKit
     @Test(arguments: [("", 125), ("--tick-time 500ms", 0), (#"--servers "$ZOOKEEPER_SERVERS""#, 0)])
     func doctorRejectsTheShortTickOfAServiceUnlessItIsOverridden(options: String, status: Int32) async throws {
         try await SharedServer.withRoot { configuration in
-            let command = #"\#(Self.service); ZOOKEEPER_TICK_TIME=0.1 "$ZKLOCK" doctor \#(options)"#
+            let command = #"\#(Self.service); ZOOKEEPER_SERVER_TICK=0.1 "$ZKLOCK" doctor \#(options)"#
             let result = try await Shell.run("sh", command, Zklock(configuration))
             #expect(result.status == status, "\(result)")
             #expect(result.output.contains("BAD  configured tick") == (status != 0), "\(result)")
@@ -48,7 +48,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: [
-        ("ZOOKEEPER_TICK_TIME=500", "set it to 0.5"),
+        ("ZOOKEEPER_SERVER_TICK=500", "set it to 0.5"),
         ("ZOOKEEPER_TLS_ENABLED=maybe", "tls.enabled is not a Boolean"),
         ("ZOOKEEPER_SESSION_TIMEOUT=30000", "ZOOKEEPER_SESSION_TIMEOUT must be"),
         ("ZOOKEEPER_FOLLOW_RECONFIGURATION=maybe", "is neither true nor false"),

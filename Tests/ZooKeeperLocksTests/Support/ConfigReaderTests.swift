@@ -14,7 +14,7 @@ import ZooKeeper
             "ZOOKEEPER_SERVERS": "zk1:2181,zk2:2181/shop", "ZOOKEEPER_SESSION_TIMEOUT": "15",
             "ZOOKEEPER_REQUEST_TIMEOUT": "2.5", "ZOOKEEPER_CONNECT_TIMEOUT": "3", "ZOOKEEPER_USER": "shop",
             "ZOOKEEPER_PASSWORD": "secret", "ZOOKEEPER_EPHEMERAL_LIMIT": "500000", "ZOOKEEPER_WAITING_LIMIT": "1000",
-            "ZOOKEEPER_FOLLOW_RECONFIGURATION": "true", "ZOOKEEPER_TICK_TIME": "0.5",
+            "ZOOKEEPER_FOLLOW_RECONFIGURATION": "true", "ZOOKEEPER_SERVER_TICK": "0.5",
         ])
         #expect(all.followsReconfiguration)
         #expect(all.maximumEphemeralBytes == 500_000 && all.maximumWaitingCalls == 1_000)
@@ -44,8 +44,8 @@ import ZooKeeper
 
     @Test(arguments: [500, 0, -1, "500ms", "", true] as [ConfigValue])
     func tickThatIsNotAPlausibleNumberOfSecondsIsRejected(_ value: ConfigValue) throws {
-        let error = try #require(throws: ZooKeeperError.self) { try read("tick.time", value) }
-        #expect(error.code == .invalidArgument && "\(error)".contains("tick.time"))
+        let error = try #require(throws: ZooKeeperError.self) { try read("server.tick", value) }
+        #expect(error.code == .invalidArgument && "\(error)".contains("server.tick"))
     }
 
     @Test(arguments: ["30", 30, 30.0] as [ConfigValue])
