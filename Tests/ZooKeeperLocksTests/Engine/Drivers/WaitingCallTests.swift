@@ -109,7 +109,7 @@ import _ZooKeeperMutex
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 == .suspended }
             let cancelled = Task { try await recipe.run(on: client, timeout: long) }
-            try await waitUntil { client.hasContenders }
+            try await waitUntil { client.currentSession?.services.queuedCallCount == 1 }
             cancelled.cancel()
             _ = await cancelled.result
             let error = await #expect(throws: LockError.self) {

@@ -105,25 +105,24 @@ import _ZooKeeperMutex
 
     /// The claim's request is in flight when the shutdown begins.
     @Test func batchClaimedDuringShutdownIsReleased() async throws {
-        let ensemble = MemoryEnsemble()
-        try await ensemble.with { other in
-            let client = try await ensemble.connect()
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { client, interceptor in
             let held = try await client.batchClaim("/rows").claim(["0"], upTo: 1)
-            let session = try #require(client.keeper.currentSession)
-            try await ensemble.disconnect(client)
+            interceptor.setRule { _ in .pause }
             let claim = Task {
-                await (try await client.batchClaim("/rows").claim(["1"], upTo: 1, timeout: .seconds(20))).release()
+                await (try await client.batchClaim("/rows").claim(["1"], upTo: 1, timeout: .seconds(600))).release()
             }
-            func isInFlight() -> Bool {
-                session.core.withLock { $0.parked.contains { if case .commit = $0.request { true } else { false } } }
+            try await waitUntil {
+                interceptor.held.flatMap(\.operations).contains { if case .create = $0 { true } else { false } }
             }
-            while !isInFlight(), !Task.isCancelled { await Task.yield() }
             let shutdown = await beginShutdown(of: client)
-            try await ensemble.reconnect(client)
+            interceptor.resume()
             await expectClosedError { try await claim.value }
-            let next = try await other.batchClaim("/rows").claim(["1"], upTo: 1)
-            #expect(next.items.map(\.attempt) == [1])
-            await next.release()
+            try await ensemble.with { other, _ in
+                let next = try await other.batchClaim("/rows").claim(["1"], upTo: 1)
+                #expect(next.items.map(\.attempt) == [1])
+                await next.release()
+            }
             await held.release()
             await shutdown.value
         }

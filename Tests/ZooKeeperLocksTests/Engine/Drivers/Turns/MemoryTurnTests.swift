@@ -101,7 +101,7 @@ import _ZooKeeperMutex
             }
             // Wait until the attempt is first in the local queue.
             while hasFinished.current == nil, !Task.isCancelled,
-                !session.core.withLock({ $0.parked.contains { $0.request.operation == "create" } })
+                session.health.queuedCalls == 0
             {
                 await Task.yield()
             }
