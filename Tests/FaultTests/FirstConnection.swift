@@ -1,8 +1,9 @@
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperTestKit
+
+@testable import ZooKeeper
 
 extension TestServer {
     /// Runs `body` with a proxy in front of this server and a client that uses the proxy's first connection. A busy
@@ -12,6 +13,9 @@ extension TestServer {
         isolation: isolated (any Actor)? = #isolation,
         _ body: (FaultProxy, ZooKeeperClient) async throws -> Void
     ) async throws {
+        var configuration = configuration
+        // A delayed response would start a probe, which the proxy counts as another connection.
+        configuration.failsOverEarly = false
         for _ in 1...5 {
             let isDone = try await FaultProxy.with(to: self) { proxy in
                 try await ZooKeeperClient.with(configuration.with(servers: proxy.connectString)) { client in
