@@ -9,7 +9,7 @@ extension Session {
     /// Only a contender, which has reserved room, may create ephemeral znodes with this method. All other callers use
     /// ``submitCounted(_:ticket:deadline:owner:handler:)``.
     ///
-    /// - Parameter owner: If it ends while the request is parked, the request is not sent. It must set no watch.
+    /// - Parameter owner: If it ends while the request is parked, the request is not sent. Pass `nil` for a watch.
     package func submit(
         _ request: Request,
         deadline: ContinuousClock.Instant,

@@ -34,11 +34,11 @@ extension Session {
         let (finished, isNewStage, isNewWait) = core.withLock { core in
             if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.finished, false, false) }
             // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
-            // promise, unless that stage has already waited in vain for the servers.
-            let hasWaitedInVain =
+            // promise, unless that stage has already timed out waiting for the servers.
+            let hasTimedOut =
                 core.shutdown?.heldNothing == true && core.holdsNothing
                 && core.silence.length(at: .now) >= Self.cleanupTimeout
-            let pending = core.shutdown?.finished.current == nil || hasWaitedInVain ? core.shutdown : nil
+            let pending = core.shutdown?.finished.current == nil || hasTimedOut ? core.shutdown : nil
             var shutdown = pending ?? Shutdown(stage: stage)
             shutdown.stage = stage
             core.shutdown = shutdown

@@ -81,7 +81,7 @@ struct FailoverPolicy: Sendable {
     private mutating func closeNeedlessProbe() -> Action {
         switch phase {
         case .connecting, .ready(lastCommit: nil), .committing(_, isSecond: false):
-            // If this happens repeatedly, the whole ensemble is slow. Do not add a probe to each of its heartbeats.
+            // If this happens repeatedly, the whole ensemble is slow. Do not add a probe to each of its requests.
             if let (start, silence) = probe, let lastSlowProbe, start - lastSlowProbe < silence.timeout {
                 earliestProbe = start + silence.timeout / 2
             }

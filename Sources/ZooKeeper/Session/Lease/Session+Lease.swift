@@ -56,7 +56,7 @@ extension Session {
     /// Replaces the connection if a gap keeps the lease from being extended; see ``LeaseRenewal/beginReconnect(at:)``. Call
     /// this before a quorum write that is to make the lease valid.
     ///
-    /// No request fails because of this. New ones are parked, and the session leaves when the others have completed.
+    /// New requests are parked. The session leaves when the others have completed, or if its last read gets no response.
     package func reconnectIfLeaseIsStuck() {
         guard !leaseValidity.isExtensible, transport.network != nil,
             let epoch = core.withLock({ $0.lease.beginReconnect(at: .now) ? $0.epoch : nil })
