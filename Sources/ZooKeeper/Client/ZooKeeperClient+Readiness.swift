@@ -11,9 +11,9 @@ extension ZooKeeperClient {
     ///
     /// - Parameter timeout: The maximum time to wait, which must be positive. The call never waits longer than
     ///   ``Configuration/requestTimeout``.
-    /// - Throws: ``ZooKeeperError`` with the code `requestTimedOut` if no quorum responds in time, `invalidTimeout` if
-    ///   `timeout` is not positive, `chrootMissing` if the chroot does not exist, or one of the errors common to all
-    ///   requests.
+    /// - Throws: ``ZooKeeperError`` with the code `requestTimedOut` if the client cannot grant a lock in time,
+    ///   `invalidTimeout` if `timeout` is not positive, `chrootMissing` if the chroot does not exist, or one of the
+    ///   errors common to all requests.
     public func checkReadiness(timeout: Duration = .seconds(2)) async throws(ZooKeeperError) {
         let operation = "check readiness"
         guard timeout > .zero else {
@@ -58,6 +58,10 @@ extension Session {
             case .success where !leaseValidity.isValid(at: .now): break
             // A denied check never extends the lease, but the write of a lock call would.
             case .failure(let failure) where failure.code == .notAuthorized && core.withLock({ $0.lease.isStuck }):
+                break
+            // The last attempt may have had too little time for a round trip.
+            case .failure(let failure)
+            where failure.code == .requestTimedOut && pause > .zero && !silenceClock.showsOutage(at: .now):
                 break
             case .success, .failure: return result
             }

@@ -50,7 +50,7 @@ extension Session {
                 guard core.connectionStatus == .connected else { return false }
                 core.connectionStatus = .suspended
                 core.server = nil
-                core.silence.expectResponse(at: .now)
+                core.silence.recordDisconnect(at: .now)
                 core.lease.clock.disconnected()
                 core.watches.connectionChanged()
                 scheduleRenewal(&core)

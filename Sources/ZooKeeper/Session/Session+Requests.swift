@@ -296,6 +296,9 @@ extension Session {
                     from: details.start, to: now, isQuorumWrite: details.isWrite && failure == nil)
                 if details.isWrite { core.writeLatency = now - details.start }
             }
+            if core.silence.isCatchingUp(at: now), !core.lease.isStuck, !core.lease.isReconnecting {
+                core.silence.endOutageIfCaughtUp(at: now, pending: core.requests.count)
+            }
             return details
         }
         guard let details = completed else { return }
@@ -346,7 +349,7 @@ extension Session.Core {
     }
 
     fileprivate mutating func recordResponse(at now: Uptime) {
-        if case .connected = connectionStatus { silence.recordResponse(at: now, expectsMore: requests.count > 0) }
+        if case .connected = connectionStatus { silence.recordResponse(at: now, pending: requests.count) }
     }
 
     /// Removes the parked requests, and returns those whose callers are still waiting, marked as sent. Call this until

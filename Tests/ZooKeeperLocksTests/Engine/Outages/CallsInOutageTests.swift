@@ -58,6 +58,22 @@ import ServiceLifecycleTestKit
         }
     }
 
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)))
+    func callThatWaitedForAShortReconnectIsNotOverloaded() async throws {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: .v2)) { client, interceptor in
+            await ensemble.disconnect(client)
+            interceptor.setRule { _ in .pause }
+            let call = Task { try await client.lock("/lock").acquire(timeout: .milliseconds(200)) }
+            try await waitUntil { client.currentSession?.services.queuedCallCount == 1 }
+            await ensemble.reconnect(client)
+            try await waitUntil { client.silence > .milliseconds(300) }
+            interceptor.resume()
+            let error = await #expect(throws: LockError.self) { try await call.value }
+            #expect(error?.category == .unavailable)
+        }
+    }
+
     @Test func secondStageOfAShutdownDoesNotWaitForTheSameDeletion() async throws {
         let ensemble = InterceptedEnsemble()
         try await ensemble.with { client, _ in

@@ -59,12 +59,30 @@ import _ZooKeeperMutex
         await client.close()
     }
 
+    @Test func freeLockIsNotBusyWhileItsFirstContenderWaitsForALease() async throws {
+        let network = MemoryNetwork()
+        let client = try await network.connect(network.configuration().with(behavior: .v2))
+        try await client.lock("/held").withLock { _ in
+            try await pause(network, client)
+            let calls = (0..<2).map { _ in Task { try await client.lock("/free").acquire(timeout: .milliseconds(300)) }
+            }
+            for call in calls {
+                let error = await #expect(throws: LockError.self) { try await call.value }
+                #expect(error?.category == .unavailable)
+            }
+        }
+        await client.close()
+    }
+
     @Test func holderKeepsItsConnectionAndTheClientIsNotReadyUntilItReleases() async throws {
         let network = MemoryNetwork()
         let client = try await network.connect(network.configuration())
         try await client.lock("/lock").withLock { _ in
             try await pause(network, client)
-            await expect(.requestTimedOut) { try await client.checkReadiness(timeout: .milliseconds(400)) }
+            let error = await #expect(throws: ZooKeeperError.self) {
+                try await client.checkReadiness(timeout: .milliseconds(400))
+            }
+            #expect(error?.code == .requestTimedOut && error?.detail.contains("lease is too short") == true)
             #expect(client.currentSession?.epoch == 1)
         }
         try await client.checkReadiness()
