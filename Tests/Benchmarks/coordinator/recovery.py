@@ -29,6 +29,8 @@ STEPS_PER_SECOND = 10
 WINDOW_STEPS = 5
 RECOVERED_SHARE = 0.9
 AIM_SECONDS = 1
+# The optimizing compilers of servers that have just started would take most of a small machine's CPU time.
+JAVA_OPTIONS = ("-XX:TieredStopAtLevel=1",)
 
 SETTINGS = {"timeout_seconds": 2, "body_seconds": 0.005, "maximum_hold_seconds": 60}
 RECIPES: dict[str, dict[str, Any]] = {
@@ -139,7 +141,8 @@ def measure(directory: str, entries: list[contenders.Entry], wanted: list[faults
         if not chosen:
             continue
         home = tempfile.mkdtemp(dir=directory)
-        with contextlib.closing(servers.KINDS[entry.server](home, members)) as server:
+        server = servers.Etcd(home, members) if entry.server == "etcd" else servers.ZooKeeper(home, members, JAVA_OPTIONS)
+        with contextlib.closing(server):
             versions[entry.server] = server.version
             command = [*entry.command, str(SESSION_TIMEOUT_MS), *server.addresses]
             with contextlib.closing(processes.Contender(entry.name, command, os.path.join(home, "client.log"))) as client:

@@ -49,7 +49,7 @@ class Members:
 class ZooKeeper(Members):
     """One server whose writes do not wait for the disk, or three that each sync every write before they agree to it."""
 
-    def __init__(self, directory, members):
+    def __init__(self, directory, members, java_options=()):
         super().__init__()
         self.addresses = []
         self.data_directory = os.path.join(directory, "zookeeper-1", "data")
@@ -85,6 +85,7 @@ class ZooKeeper(Members):
                 java,
                 "-Xms512m",
                 "-Xmx512m",
+                *java_options,
                 # An empty lock's path would be removed, and made again, in the middle of a round.
                 "-Dznode.container.checkIntervalMs=3600000",
                 "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
