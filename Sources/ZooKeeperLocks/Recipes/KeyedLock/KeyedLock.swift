@@ -343,6 +343,9 @@ public struct KeyedLock: Sendable {
     }
 
     func multiLock(_ keys: [String]) throws(LockError) -> MultiLock {
+        // Turns on several queues could deadlock.
+        var options = options
+        options.fairness = .strict
         do {
             return try MultiLock(
                 keys.map(path(of:)), stripes: nil, client: client, options: options, keyedParent: path,
