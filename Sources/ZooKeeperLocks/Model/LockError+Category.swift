@@ -25,6 +25,8 @@ extension LockError {
         /// An operator has to intervene, for example because a permission is missing, the servers reject a request, or
         /// clients disagree about a semaphore's permits.
         public static let misconfigured = Category(description: "misconfigured")
+        /// The computation that the call waited for has failed, and shared its failure. A retry starts a new one.
+        public static let computationFailed = Category(description: "computationFailed")
     }
 
     /// The kind of failure, which determines what the caller should do next.
@@ -57,6 +59,21 @@ extension LockError {
         case .tooManyEphemeralNodes, .tooManyWatches, .tooManySessions, .tooManyWaitingCalls: return .overloaded
         case .invalidArgument, .invalidPath, .invalidACL, .dataTooLarge: return .invalidUse
         default: return error.isRetriable ? .unavailable : .misconfigured
+        }
+    }
+}
+
+extension LockError.Category {
+    /// Creates the category of any error that this package's libraries throw: a ``LockError``, a ``RunOnceError``, a
+    /// `ZooKeeperError` or a `CancellationError`. The result is `nil` for other errors, such as those of a body.
+    public init?(_ error: any Error) {
+        switch error {
+        case let error as LockError: self = error.category
+        case let error as ZooKeeperError: self = LockError.session(error).category
+        case is CancellationError: self = .cancelled
+        case RunOnceError.tooLarge: self = .invalidUse
+        case RunOnceError.failed: self = .computationFailed
+        default: return nil
         }
     }
 }
