@@ -5,6 +5,7 @@ import ZooKeeper
 package struct RecordingLogHandler: LogHandler {
     let lines: Recorder<String>
     package var metadata = Logger.Metadata()
+    package var metadataProvider: Logger.MetadataProvider?
     package var logLevel = Logger.Level.info
 
     package init(_ lines: Recorder<String>) { self.lines = lines }

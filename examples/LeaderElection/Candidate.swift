@@ -71,7 +71,7 @@ struct Candidate: AsyncParsableCommand {
         #else
         var configuration = ZooKeeperClient.Configuration(servers: servers)
         #endif
-        configuration.behaviorVersion = .v2
+        configuration.behaviorVersion = .v3
         configuration.sessionTimeout = sessionTimeout
         return configuration
     }

@@ -66,6 +66,15 @@ groups:
           summary: "the election {{ $labels.path }} has {{ $value }} leaders"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#an-election-has-several-leaders
 
+      # The delay is longer than the range, so one restart of a database fires no alert.
+      - alert: LeaderKeepsFailing
+        expr: sum by (job, ensemble, path) (increase(zookeeper_election_failures[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the work of the leader of {{ $labels.path }} keeps failing"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-leader-keeps-failing
+
       # A term that reaches maximumTerm ends with held_too_long, which is routine.
       - alert: LeadershipLost
         expr: increase(zookeeper_election_lost{reason!="held_too_long"}[10m]) > 0

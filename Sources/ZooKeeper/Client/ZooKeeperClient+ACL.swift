@@ -34,6 +34,7 @@ extension ZooKeeperClient {
     public func authenticate(_ credential: Credential) async throws(ZooKeeperError) {
         // Skip duplicates, because the C client stores every credential and resends all of them on each reconnect.
         if state != .closed, keeper.withCredentials({ $0.accepted.contains(credential) }) { return }
+        if let error = configuration.emptyLoginError(credential) { throw error }
         let request = Request.authenticate(credential)
         if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
         keeper.withCredentials { $0.offer(credential) }

@@ -1,17 +1,24 @@
 extension ZooKeeperClient {
-    /// Selects how a client reports cancellation, loss and outages, and when its lock calls join a long queue.
+    /// Selects a client's defaults, and how it reports cancellation, loss and outages.
     ///
     /// A release never changes the results of an existing version, so an application opts in to improvements by choosing
     /// a later one. Clients with different versions can share locks. The `ZooKeeperLocks` article "Earlier versions" lists
     /// the differences.
     public struct BehaviorVersion: Hashable, Sendable, CustomStringConvertible {
-        /// The name of the version, such as `v2`.
-        public let description: String
+        /// The name of the version, such as `v3`.
+        public var description: String { "v\(number)" }
+        package let number: UInt8
 
         /// The behaviour of releases up to 0.5.0, which is the default.
-        public static let v1 = BehaviorVersion(description: "v1")
+        public static let v1 = BehaviorVersion(number: 1)
+        /// The behaviour that 0.6.0 recommended.
+        public static let v2 = BehaviorVersion(number: 2)
         /// The recommended behaviour for new applications.
-        public static let v2 = BehaviorVersion(description: "v2")
+        public static let v3 = BehaviorVersion(number: 3)
+
+        /// Whether the client rejects an empty login, a session timeout below four ticks, and a chroot that it has never
+        /// found. Otherwise, it only logs them.
+        var rejectsUnsafeSettings: Bool { number >= 3 }
 
         /// Returns the error that a method of the client with untyped `throws` reports in place of `error`.
         func untyped(_ error: any Error) -> any Error {

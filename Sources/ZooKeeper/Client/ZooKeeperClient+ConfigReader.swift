@@ -12,14 +12,14 @@ extension ZooKeeperClient.Configuration {
     /// | Key | Environment variable (with the scope `zookeeper`) | Setting |
     /// |---|---|---|
     /// | `servers` | `ZOOKEEPER_SERVERS` | ``servers``, required |
-    /// | `behavior.version` | `ZOOKEEPER_BEHAVIOR_VERSION` | ``behaviorVersion``: `v1` or `v2` |
+    /// | `behavior.version` | `ZOOKEEPER_BEHAVIOR_VERSION` | ``behaviorVersion``: `v1`, `v2` or `v3` |
     /// | `follow.reconfiguration` | `ZOOKEEPER_FOLLOW_RECONFIGURATION` | ``followsReconfiguration`` |
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout``, in seconds |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
     /// | `server.tick` | `ZOOKEEPER_SERVER_TICK` | ``tickTime``, in seconds |
     /// | `ephemeral.limit` | `ZOOKEEPER_EPHEMERAL_LIMIT` | ``maximumEphemeralBytes`` |
-    /// | `waiting.limit` | `ZOOKEEPER_WAITING_LIMIT` | ``maximumWaitingCalls`` |
+    /// | `waiting.limit` | `ZOOKEEPER_WAITING_LIMIT` | ``maximumWaitingCalls``, or `none` |
     /// | `transport` | `ZOOKEEPER_TRANSPORT` | ``transport``: `c` or `nio` |
     /// | `user`, `password` | `ZOOKEEPER_USER`, `ZOOKEEPER_PASSWORD` | Digest ``credentials``; set both or neither |
     /// | `tls.enabled` | `ZOOKEEPER_TLS_ENABLED` | Whether to use ``tls``; any other `tls` key implies `true` |
@@ -61,7 +61,9 @@ extension ZooKeeperClient.Configuration {
         timeoutsWithoutUnit = (requestTimeout, connectTimeout)
         tickTime = try Self.tick("server.tick", config)
         maximumEphemeralBytes = try Self.count(of: "bytes", "ephemeral.limit", config) ?? maximumEphemeralBytes
-        maximumWaitingCalls = try Self.count(of: "calls", "waiting.limit", config)
+        maximumWaitingCalls =
+            config.string(forKey: "waiting.limit") == "none"
+            ? .max : try Self.count(of: "calls", "waiting.limit", config)
         switch (try Self.string("user", config), try Self.string("password", config, isSecret: true)) {
         case (let user?, let password?): credentials = [.digest(user: user, password: password)]
         case (nil, nil): break
@@ -157,8 +159,9 @@ extension ZooKeeperClient.Configuration {
         switch text?.lowercased() {
         case "v1", "1": return .v1
         case "v2", "2": return .v2
+        case "v3", "3": return .v3
         case nil where !hasValue(key, config): return nil
-        default: throw invalidSetting("\(key) is not a version that this release knows: set it to v1 or v2")
+        default: throw invalidSetting("\(key) is not a version that this release knows: set it to v1, v2 or v3")
         }
     }
 

@@ -9,7 +9,7 @@ extension ZooKeeperClient {
         /// The chroot znode must already exist. Use ``ZooKeeperClient/createRoot(_:acl:)`` to create it.
         public var servers: String
 
-        /// Which version of its behaviour the client uses. Choose `.v2` in a new application.
+        /// Which version of its behaviour the client uses. Choose `.v3` in a new application.
         public var behaviorVersion = BehaviorVersion.v1
 
         /// Whether the client also uses the members that `/zookeeper/config` lists, so that it stays connected when a
@@ -58,11 +58,14 @@ extension ZooKeeperClient {
         ///   they cannot restart. Change this value only together with that setting.
         public var maximumEphemeralBytes = Session.defaultEphemeralLimit
 
-        /// The maximum number of lock calls that can wait at the same time, or `nil`, the default, for no limit.
+        /// The maximum number of lock calls that can wait at the same time. Use `.max` for no limit.
         ///
         /// A call counts until it has its lock or fails. Further calls fail immediately with
         /// ``ZooKeeperError/Code/tooManyWaitingCalls``. The calls for one lock can take only half of what other locks
-        /// leave free. Nested calls, jobs and elections are exempt. A service can start with 1,000.
+        /// leave free. Nested calls, jobs and elections are exempt.
+        ///
+        /// If `nil`, the behaviour version `.v3` allows 10,000 calls, and exempts those that wait without a timeout.
+        /// Earlier versions have no limit.
         public var maximumWaitingCalls: Int?
 
         /// See ``Session/LeaseSettings/minimumLeaseForHolder``.
@@ -190,6 +193,11 @@ extension ZooKeeperClient {
                 + "sessionTimeout to at least \(agreed * 2), or set tickTime if the servers' tick is shorter."
         }
 
+        func emptyLoginError(_ credential: Credential) -> ZooKeeperError? {
+            guard credential.isEmptyLogin, behaviorVersion.rejectsUnsafeSettings else { return nil }
+            return ZooKeeperError(.invalidArgument, operation: "authenticate", detail: Credential.emptyLoginDetail)
+        }
+
         /// Validates the settings and parses ``servers``.
         ///
         /// - Throws: ``ZooKeeperError/Code/invalidTimeout`` or ``ZooKeeperError/Code/invalidConnectString``.
@@ -212,6 +220,11 @@ extension ZooKeeperClient {
             if let tickTime, tickTime <= .zero {
                 throw outOfRange("the tick time must be positive, but is \(tickTime)")
             }
+            if let tickTime, sessionTimeout / 4 < tickTime, behaviorVersion.rejectsUnsafeSettings {
+                throw outOfRange(
+                    "the session timeout must be at least four ticks (\(tickTime.bounded * 4)), but is "
+                        + "\(sessionTimeout); with less, two clients can hold a lock at the same time")
+            }
             if let stopMargin {
                 guard stopMargin >= .zero, stopMargin <= sessionTimeout / 4 else {
                     throw outOfRange(
@@ -227,11 +240,12 @@ extension ZooKeeperClient {
                 throw ZooKeeperError(
                     .invalidArgument, operation: "connect",
                     detail:
-                        "maximumWaitingCalls must be at least 1, but is \(maximumWaitingCalls); omit it for no limit")
+                        "maximumWaitingCalls must be at least 1, but is \(maximumWaitingCalls); omit it for the default"
+                )
             }
             if let error = tls?.validationError ?? sasl?.validationError { throw error }
             for credential in credentials {
-                if let error = credential.validationError { throw error }
+                if let error = credential.validationError ?? emptyLoginError(credential) { throw error }
             }
             return try ConnectString(servers)
         }

@@ -5,7 +5,7 @@ extension ZooKeeperClient {
     /// Call this method before ``connect(_:)``. It is safe to call every time your application starts:
     ///
     /// ```swift
-    /// let configuration = ZooKeeperClient.Configuration(servers: "zk1:2181,zk2:2181/shop", behaviorVersion: .v2)
+    /// let configuration = ZooKeeperClient.Configuration(servers: "zk1:2181,zk2:2181/shop", behaviorVersion: .v3)
     /// try await ZooKeeperClient.createRoot(configuration)
     /// let client = try await ZooKeeperClient.connect(configuration)
     /// ```

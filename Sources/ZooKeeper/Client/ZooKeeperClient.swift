@@ -1,10 +1,10 @@
-import Logging
+package import Logging
 import _ZooKeeperMutex
 
 /// A client for a ZooKeeper ensemble.
 ///
 /// ```swift
-/// try await ZooKeeperClient.with(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v2)) { client in
+/// try await ZooKeeperClient.with(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v3)) { client in
 ///     let (path, stat) = try await client.create(NodePath("/jobs"), data: [UInt8]("hello".utf8))
 /// }
 /// ```
@@ -27,15 +27,23 @@ public final class ZooKeeperClient: Sendable {
     package let bodyCancellations = BodyCancellations()
     /// Resolves when a shutdown begins.
     package let shutdownBegan = Promise<Void>()
+    /// Resolves when a service group shuts the client down gracefully.
+    let groupShutdownBegan = Promise<Void>()
+    /// The logger's provider, which is stored because every grant checks for one.
+    package let metadataProvider: Logger.MetadataProvider?
     let shutdownStage = PthreadLocked<ShutdownStage?>(nil)
 
     init(_ configuration: Configuration, environment: ClientEnvironment) throws(ZooKeeperError) {
         self.configuration = configuration
+        metadataProvider = configuration.logger.metadataProvider
         var scoped = configuration
         scoped.sasl?.scope = SASLScope(logger: configuration.logger)
         keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), environment: environment)
         scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.directory.hostNames } }
         for warning in configuration.unitWarnings { configuration.logger.report(.warning, "\(warning)") }
+        if configuration.credentials.contains(where: \.isEmptyLogin) {
+            configuration.logger.report(.warning, "\(Credential.emptyLoginDetail)")
+        }
     }
 
     deinit {
@@ -61,7 +69,7 @@ public final class ZooKeeperClient: Sendable {
     /// throw an error.
     ///
     /// ```swift
-    /// let client = try ZooKeeperClient(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v2))
+    /// let client = try ZooKeeperClient(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v3))
     /// async let running: Void = client.run()
     /// ```
     ///

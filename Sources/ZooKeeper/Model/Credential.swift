@@ -21,6 +21,13 @@ public struct Credential: Hashable, Sendable {
         Credential(scheme: "digest", data: [UInt8]("\(user):\(password)".utf8))
     }
 
+    /// Whether this is a digest credential without a user or a password, as from a template that was not filled in.
+    var isEmptyLogin: Bool {
+        scheme == "digest" && [0, data.count - 1].contains(data.firstIndex(of: UInt8(ascii: ":")) ?? data.count)
+    }
+
+    static let emptyLoginDetail = "the user or the password of a digest credential is empty; set both, or omit both"
+
     var validationError: ZooKeeperError? {
         guard !scheme.isEmpty, !scheme.utf8.contains(0) else {
             return ZooKeeperError(

@@ -20,7 +20,7 @@ extension Session {
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         if let failure = acl.queueAccessFailure { return handler(.failure(failure)) }
-        let request = Request.ensuring(path, data: data, mode: mode, acl: acl, mayCreateChroot: mayCreateChroot)
+        let request = Request.ensuring(path, data: data, mode: mode, acl: acl, mayCreateChroot: mayCreateChroot())
         submit(request, deadline: deadline) { [self] result in
             switch result {
             case .success:

@@ -69,7 +69,7 @@ package final class Session: Sendable {
     package let logger: Logger
     let metrics: ClientMetrics?
     /// Whether a missing chroot is created like any other missing parent.
-    let mayCreateChroot: Bool
+    let mayCreateChroot: @Sendable () -> Bool
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
     /// `nil` if the session's owner does not create them.
     let createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)?
@@ -99,7 +99,7 @@ package final class Session: Sendable {
         ephemeralLimit: Int = defaultEphemeralLimit,
         logger: Logger,
         metrics: ClientMetrics? = nil,
-        mayCreateChroot: Bool = true,
+        mayCreateChroot: @escaping @Sendable () -> Bool = { true },
         createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
         onRenewal: (@Sendable () -> Void)? = nil,
         observer: @escaping @Sendable (Session, Event) -> Void

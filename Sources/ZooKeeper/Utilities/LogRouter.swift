@@ -11,10 +11,18 @@ extension Logger {
         function: String = #function, line: UInt = #line
     ) {
         guard level >= logLevel else { return }
+        // The provider usually reads task-local values, which the logging thread lacks.
+        let provided = withUnsafeCurrentTask { $0 == nil ? nil : metadataProvider?.get() }
+        let metadata = metadata.adding(provided)
         LogRouter.shared.write {
             log(level: level, message, metadata: metadata, file: file, function: function, line: line)
         }
     }
+}
+
+extension Logger.Metadata {
+    /// Returns this metadata with those entries of `context` whose keys it lacks.
+    package func adding(_ context: Self?) -> Self { merging(context ?? [:]) { own, _ in own } }
 }
 
 /// Passes log messages to their loggers in order, on a separate thread.

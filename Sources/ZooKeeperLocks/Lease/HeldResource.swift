@@ -1,3 +1,4 @@
+import Logging
 import ZooKeeper
 
 /// A resource that is held for a period of time: a lock, a turn on a lock, or a claimed batch.
@@ -83,8 +84,11 @@ extension HeldResource {
         return true
     }
 
-    /// Reports the hold to `metrics` until it ends. It may already have ended.
-    func trackHold(in metrics: LockMetrics?) {
+    var logContext: Logger.Metadata? { withHoldState { $0.logContext } }
+
+    /// Stores the calling task's log context, and reports the hold to `metrics` until it ends. It may already have ended.
+    func trackHold(in metrics: LockMetrics?, of client: ZooKeeperClient) {
+        if let context = client.metadataProvider?.get() { withHoldState { $0.logContext = context } }
         guard let hold = metrics.map(ObservedHold.init) else { return }
         let (hasEnded, loss) = withHoldState { state -> (Bool, LossReason?) in
             guard state.loss == nil, !state.isReleased else { return (true, state.loss) }

@@ -1,3 +1,4 @@
+import Logging
 import ZooKeeper
 
 /// The state of a held resource from the grant until it is released or lost, including its event listeners and the
@@ -24,6 +25,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     private var timers: [TimerThread.ID] = []
     /// Set while the resource is held, until it is lost or released.
     var hold: ObservedHold?
+    /// What the logger's metadata provider returned in the acquiring task, for messages from other threads.
+    var logContext: Logger.Metadata?
 
     init() {}
 

@@ -27,7 +27,7 @@ public final class Lease: Sendable {
         self.holder = holder
         origin = (file, line)
         nestedRelease = nil
-        holder.trackHold(in: holder.contender.lockQueue.metrics)
+        holder.trackHold(in: holder.contender.lockQueue.metrics, of: holder.contender.client)
     }
 
     /// Creates a nested lease that joins `lease`.

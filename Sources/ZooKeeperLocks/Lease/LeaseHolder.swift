@@ -39,7 +39,8 @@ extension LeaseHolder {
         contender.client.report(
             LostHold(
                 path: contender.path, reason: reason, token: token, grantTime: time, recipe: configuration.recipe,
-                name: configuration.metricsName, label: configuration.label, count: contender.driver.paths.count))
+                name: configuration.metricsName, label: configuration.label, count: contender.driver.paths.count,
+                context: logContext))
     }
 
     /// Logs an error if a body is still running when the time to stop after a loss has elapsed, because its work may
@@ -52,6 +53,7 @@ extension LeaseHolder {
             guard let self, withHoldState(\.bodyStage) == .running else { return }
             contender.client.reportLimited(
                 .error, "a withLock body is still running after its lease expired because it ignores its cancellation",
+                context: logContext,
                 metadata: [
                     "zookeeper.lock.path": "\(contender.path)",
                     "zookeeper.lock.acquired": "\(origin.file):\(origin.line)",

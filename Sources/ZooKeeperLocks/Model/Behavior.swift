@@ -6,6 +6,7 @@ struct Behavior {
     fileprivate let client: ZooKeeperClient
 
     private var isV1: Bool { client.configuration.behaviorVersion == .v1 }
+    private var includesV3: Bool { client.configuration.behaviorVersion.number >= 3 }
 
     // MARK: Timeouts
 
@@ -60,7 +61,20 @@ struct Behavior {
     /// Whether calls with timeouts stay in the client as soon as their lock's queue is long, before any has timed out.
     var avoidsLongQueues: Bool { !isV1 }
 
+    /// Returns the limit on waiting calls that applies to a call. The default spares calls without a timeout, because a
+    /// batch program starts all of its work at once and cannot shed any.
+    func waitingLimit(hasTimeout: Bool) -> Int? {
+        let limit = client.configuration.maximumWaitingCalls ?? (hasTimeout && includesV3 ? 10_000 : nil)
+        return limit == .max ? nil : limit
+    }
+
     // MARK: Cancellation and loss
+
+    /// Whether the turn after a lost or cancelled one gets a new znode, and so a larger `rawValue`.
+    var fencesInterruptedTurns: Bool { includesV3 }
+
+    /// Whether a candidate rejoins its election after the leader's work has thrown an error.
+    var survivesLeaderErrors: Bool { includesV3 }
 
     /// Runs the wait of a method with untyped `throws`.
     @inline(__always) func untyped<Held>(_ wait: () async throws -> Held) async throws -> Held {

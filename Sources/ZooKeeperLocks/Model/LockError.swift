@@ -31,7 +31,7 @@ public indirect enum LockError: Error, Hashable, Sendable {
     /// caller, and `holder` was the first of them. If the caller waited behind other calls of its client and never read
     /// the queue, `ahead` counts only those. The caller leaves no znode in the queue.
     ///
-    /// With the behaviour version `.v2`, this case means that the lock was busy. With `.v1`, it also reports an outage
+    /// Since the behaviour version `.v2`, this case means that the lock was busy. With `.v1`, it also reports an outage
     /// or a backlog in the client, and `ahead` is then `nil` unless the caller had reached the queue.
     ///
     /// If the client knows why a call could not reach the queue in time, it throws ``session(_:)`` with that code

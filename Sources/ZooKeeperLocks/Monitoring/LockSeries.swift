@@ -16,6 +16,8 @@ final class LockSeries: Sendable {
     let longestWait: OldestAge?
     let longestHold: OldestAge?
     let lost: [LossCause: Counter]
+    /// The terms of an election that ended with an error of their work.
+    let failures: Counter?
 
     /// Every counter is created now, because a monitoring system cannot see an increase in a series that is new.
     ///
@@ -37,6 +39,7 @@ final class LockSeries: Sendable {
         waiting = MetricsBackend.Gauge(meter("waiting"))
         lost = LossCause.allCases.reduce(into: [:]) { $0[$1] = counter("lost", ("reason", $1.rawValue)) }
         longestWait = recipe.isLongRunning ? nil : OldestAge(meter("longest_wait"))
+        failures = recipe == .election ? counter("failures") : nil
         switch recipe {
         case .election:
             calls = [.acquired: counter("terms")]

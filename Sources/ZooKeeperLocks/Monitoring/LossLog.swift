@@ -15,6 +15,8 @@ struct LostHold: Sendable {
     var item: String?
     /// The number of locks or items that were lost together.
     var count = 1
+    /// See ``HoldState/logContext``.
+    var context: Logger.Metadata?
 }
 
 extension ZooKeeperClient {
@@ -79,6 +81,6 @@ extension LostHold {
         metadata["zookeeper.lock.label"] = label.map { "\($0.sanitized)" }
         metadata["zookeeper.lock.item"] = item.map { "\($0.sanitized)" }
         if count > 1 { metadata["zookeeper.lock.count"] = "\(count)" }
-        return metadata
+        return metadata.adding(context)
     }
 }

@@ -10,7 +10,9 @@ private final class RepeatedLog: Sendable {
 extension ZooKeeperClient {
     /// Logs a message that one outage can cause for thousands of locks. Beyond the limit for lost locks, it has the debug
     /// level.
-    func reportLimited(_ level: Logger.Level, _ message: StaticString, metadata: Logger.Metadata) {
+    func reportLimited(
+        _ level: Logger.Level, _ message: StaticString, context: Logger.Metadata? = nil, metadata: Logger.Metadata
+    ) {
         let (text, now, limit) = (message.description, Uptime.now, LossLogLimiter.limitPerGroup)
         let count = attachments.value(of: RepeatedLog.self) { RepeatedLog() }.windows.withLock { windows in
             var window =
@@ -20,6 +22,7 @@ extension ZooKeeperClient {
             return window.count
         }
         let ending = count == limit ? "; for a few seconds, further cases are logged only at the debug level" : ""
-        configuration.logger.report(count > limit ? .debug : level, "\(text)\(ending)", metadata: metadata)
+        configuration.logger.report(
+            count > limit ? .debug : level, "\(text)\(ending)", metadata: metadata.adding(context))
     }
 }

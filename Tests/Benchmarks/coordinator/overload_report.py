@@ -9,7 +9,9 @@ from . import contenders, plots, report, warmup
 from .overload import RAMP_SECONDS, TIMEOUT_SECONDS, Series
 
 # The least share of its capacity that this package must grant, by configuration and load factor.
-LEAST_SHARES = {(contenders.OURS, 2): 0.60, (contenders.LIMITED, 2): 0.75, (contenders.LIMITED, 5): 0.50}
+LEAST_SHARES = {
+    (contenders.OURS, 2): 0.70, (contenders.OURS, 5): 0.50, (contenders.LIMITED, 2): 0.75, (contenders.LIMITED, 5): 0.50,
+}
 
 
 def checks(libraries: dict[str, Series]) -> list[dict]:

@@ -89,6 +89,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="ElectionWithoutLeader"}', value: 1}
 
+  - name: the leader's work fails for a minute, and later continually
+    interval: 30s
+    input_series:
+      - {series: 'zookeeper_election_failures{job="shop",instance="a",path="/p"}', values: '0 9 15x38 15+1x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+      - {expr: *firing, eval_time: 12m, exp_samples: []}
+      - expr: *firing
+        eval_time: 32m
+        exp_samples:
+          - {labels: '{alertname="LeaderKeepsFailing"}', value: 1}
+
   - name: calls keep timing out or failing
     interval: 30s
     input_series:

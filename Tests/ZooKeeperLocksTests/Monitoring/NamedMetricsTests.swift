@@ -42,6 +42,21 @@ import ZooKeeperTestKit
         try #require(try metrics.expectMeter("zookeeper.\(label)", dimensions).lastValue)
     }
 
+    @Test(.disabled(if: testedBehavior.number < 3, "earlier versions throw the error"))
+    func failureOfTheLeadersWorkIsCountedAndLogged() async throws {
+        struct DatabaseError: Error {}
+        try await withClient { client in
+            var terms = 0
+            try await client.election("/leader").run { _ in
+                terms += 1
+                if terms == 3 { await client.shutDown() }
+                throw DatabaseError()
+            }
+        }
+        #expect(try count("election.failures", [("path", "/leader")]) == 2)
+        #expect(try await lines.line(containing: "error the leader's work failed").contains("DatabaseError"))
+    }
+
     @Test func rejectedCallsHaveTheirOwnOutcome() async throws {
         var configuration = MemoryEnsemble.testConfiguration
         configuration.maximumWaitingCalls = 1

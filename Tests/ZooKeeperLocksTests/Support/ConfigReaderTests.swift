@@ -33,9 +33,14 @@ import ZooKeeper
         #expect(try read(["ZOOKEEPER_SERVERS": "zk1"]).behaviorVersion == .v1)
         #expect(try read(["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_BEHAVIOR_VERSION": "v2"]).behaviorVersion == .v2)
         #expect(try read("behavior.version", 2).behaviorVersion == .v2)
-        for value in ["v3", "", true] as [ConfigValue] {
+        #expect(try read("behavior.version", "v3").behaviorVersion == .v3)
+        for value in ["v99", "", true] as [ConfigValue] {
             #expect(throws: ZooKeeperError.self) { try read("behavior.version", value) }
         }
+    }
+
+    @Test func waitingLimitCanBeRemoved() throws {
+        #expect(try read("waiting.limit", "none").maximumWaitingCalls == .max)
     }
 
     private func read(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws -> ZooKeeperClient.Configuration {

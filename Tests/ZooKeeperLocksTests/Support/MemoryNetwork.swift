@@ -21,6 +21,13 @@ final class MemoryNetwork: Sendable {
     func configuration(chroot: String = "") -> ZooKeeperClient.Configuration { .quiet("ensemble:\(port)\(chroot)") }
 
     func connect(_ configuration: ZooKeeperClient.Configuration) async throws(ZooKeeperError) -> ZooKeeperClient {
+        let client = try start(configuration)
+        try await client.keeper.firstConnection()
+        return client
+    }
+
+    /// Returns a client that connects in the background.
+    func start(_ configuration: ZooKeeperClient.Configuration) throws(ZooKeeperError) -> ZooKeeperClient {
         let environment = ClientEnvironment(
             resolve: { _ in .init(addresses: self.addresses) }, checkTransport: { _ in },
             makeTransport: { AddressedTransport(self, $0) },
@@ -28,9 +35,7 @@ final class MemoryNetwork: Sendable {
                 let root = try configuration.validatedConnectString().chroot
                 try await self.connect(self.configuration()).close(afterCreating: root, acl: [.open])
             })
-        let client = try ZooKeeperClient(configuration, environment: environment)
-        try await client.keeper.firstConnection()
-        return client
+        return try ZooKeeperClient(configuration, environment: environment)
     }
 
     /// Makes exactly these addresses accept connections and requests without responding.

@@ -20,7 +20,7 @@ struct WorkerClient: Codable, Sendable {
     }
 
     var configuration: ZooKeeperClient.Configuration {
-        var configuration = ZooKeeperClient.Configuration(servers: connectString, behaviorVersion: .v2)
+        var configuration = ZooKeeperClient.Configuration(servers: connectString, behaviorVersion: .v3)
         configuration.sessionTimeout = sessionTimeout
         if isQuiet {
             configuration.logger = Logger(label: "fair-queue") { _ in SwiftLogNoOpLogHandler() }

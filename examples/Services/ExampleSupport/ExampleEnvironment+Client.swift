@@ -23,6 +23,6 @@ extension ZooKeeperClient.Configuration {
         let provider = variables.map { EnvironmentVariablesProvider(environmentVariables: $0) }
         let config = ConfigReader(provider: provider ?? EnvironmentVariablesProvider())
         try self.init(servers: servers, config: config.scoped(to: "zookeeper"))
-        behaviorVersion = .v2
+        behaviorVersion = .v3
     }
 }

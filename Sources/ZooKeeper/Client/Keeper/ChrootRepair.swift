@@ -22,8 +22,11 @@ final class ChrootRepair: Sendable {
     /// Whether any session has confirmed that the chroot exists.
     var wasFound: Bool { state.withLock { $0.wasFound } }
 
-    /// Whether the client may create its chroot, which it must not do if the path is evidently a mistake.
-    var mayCreate: Bool { directory.servers.misplacedChroot == nil }
+    /// Whether the client may create its chroot, which it must not do if the path may be a mistake.
+    var mayCreate: Bool {
+        directory.servers.misplacedChroot == nil
+            && (wasFound || !client.configuration.behaviorVersion.rejectsUnsafeSettings)
+    }
 
     private var chrootMissing: RequestFailure {
         RequestFailure(.chrootMissing, detail: directory.servers.missingChrootDetail)
@@ -38,7 +41,7 @@ final class ChrootRepair: Sendable {
     func handleMissing(in session: Session) -> ZooKeeperError {
         let error = ZooKeeperError(
             .chrootMissing, operation: "connect", path: directory.chroot, detail: chrootMissing.detail)
-        // A client that connects in the background throws no error, and would take its locks under the wrong chroot.
+        // A client that connects in the background has no caller for this error.
         client.logger.report(.error, "the client's chroot does not exist", metadata: ["zookeeper.error": "\(error)"])
         if wasFound { session.ensureExists(.root, data: [], acl: [.open], deadline: .now + session.timeout) { _ in } }
         return error

@@ -158,7 +158,8 @@ final class SessionKeeper: Sendable {
                     credentials: status.lifecycle.withLock { $0.credentialsForNewSession },
                     lease: configuration.leaseSettings, silence: silenceClock,
                     ephemeralLimit: configuration.maximumEphemeralBytes,
-                    logger: status.logger, metrics: metrics, mayCreateChroot: chroot.mayCreate,
+                    logger: status.logger, metrics: metrics,
+                    mayCreateChroot: { [weak chroot] in chroot?.mayCreate ?? false },
                     createChrootParents: { [weak chroot] in
                         guard let chroot else { return .chrootMissing }
                         return await chroot.createParents(by: $0)

@@ -20,6 +20,7 @@ extension ZooKeeperClient {
             await ServiceShutdown.observe {
                 _ = await keeper.finished.valueUnlessCancelled()
             } onShutdown: { [self] in
+                groupShutdownBegan.resolve(())
                 Task { await shutDown() }
             }
         }
@@ -85,7 +86,7 @@ extension ZooKeeperClient {
         Task.detached { await self.shutDown() }
     }
 
-    private var isAwaitedByOwnBody: Bool {
+    var isAwaitedByOwnBody: Bool {
         RunningBody.enclosing.contains { $0.awaitsCurrentTask && $0.body.belongs(to: self) }
     }
 

@@ -128,7 +128,7 @@ extension Contender: LeaseHolder {
     func forceRelease(after limit: Duration) {
         guard !driver.isEnded, requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
         client.reportLimited(
-            .error, "a holder exceeded maximumHold and did not stop; forcibly releasing the lock",
+            .error, "a holder exceeded maximumHold and did not stop; forcibly releasing the lock", context: logContext,
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.limit": "\(limit)"])
     }
 

@@ -101,7 +101,8 @@ struct WaitPlan: Sendable {
     @inline(never) mutating func begin(in lockQueue: LockQueue, paths: [NodePath]? = nil) throws(LockError) {
         let client = lockQueue.client
         place = try .take(
-            for: lockQueue.configuration.recipe, at: lockQueue.path, of: paths, depth: caller.depth, on: client)
+            for: lockQueue.configuration.recipe, at: lockQueue.path, of: paths, depth: caller.depth,
+            hasTimeout: timeout != nil, on: client)
         limit = (onlyIfAvailable ? client.behavior.responseLimit : timeout?.bounded).map { ($0, .now + $0) }
     }
 

@@ -107,7 +107,7 @@ public struct BatchClaim: Sendable {
     ///   - items: Any number of distinct item names. Each must be a valid znode name without a slash, of at most
     ///     ``maximumItemLength`` bytes.
     ///   - count: The maximum number of items to claim. Must not be negative.
-    ///   - timeout: The maximum total time for the call, or `nil` to use the client's request timeout. With the
+    ///   - timeout: The maximum total time for the call, or `nil` to use the client's request timeout. Since the
     ///     behaviour version `.v2`, zero allows as much time as a `tryAcquire()` call has, and so does `nil` during
     ///     an outage.
     ///   - file: The caller's file, which is logged if the batch is dropped without being released.
@@ -121,7 +121,8 @@ public struct BatchClaim: Sendable {
     ) async throws(LockError) -> ClaimedBatch {
         if let error = validationError(items, count) { throw .session(error) }
         let timeout = try client.behavior.claimTimeout(timeout, on: path)
-        let place = try WaitingPlace.take(for: .batchClaim, at: path, on: client, metrics: metrics)
+        let place = try WaitingPlace.take(
+            for: .batchClaim, at: path, hasTimeout: timeout != nil, on: client, metrics: metrics)
         defer { place?.leave() }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit

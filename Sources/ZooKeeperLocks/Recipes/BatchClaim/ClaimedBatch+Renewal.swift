@@ -12,7 +12,7 @@ extension ClaimedBatch {
         guard !claimed.isEmpty else { return }
         let (observer, link) = session.observe(delaysShutdown: true) { [weak self] in self?.sessionChanged($0) }
         core.withLock { $0.observer = observer }
-        trackHold(in: recipe.metrics)
+        trackHold(in: recipe.metrics, of: recipe.client)
         for index in claimed.indices {
             let monitoredNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
                 switch end {
@@ -90,7 +90,8 @@ extension ClaimedBatch {
             LostHold(
                 path: path, reason: reason, token: first.fencingToken, grantTime: Uptime(claimedAt),
                 recipe: .batchClaim,
-                name: recipe.options.metricsName, label: label, item: first.id, count: indices.count))
+                name: recipe.options.metricsName, label: label, item: first.id, count: indices.count,
+                context: logContext))
     }
 
     /// Notifies observers that the batch is lost, and schedules the removal of its claims for when the lease has ended.
@@ -146,7 +147,7 @@ extension ClaimedBatch: HeldResource {
         // The body may have finished in time even though its caller has not released the batch yet.
         guard count > 0, withHoldState(\.bodyStage) != .ended else { return }
         recipe.client.reportLimited(
-            .error, "an owner exceeded maximumHold and did not stop; forcibly releasing its batch",
+            .error, "an owner exceeded maximumHold and did not stop; forcibly releasing its batch", context: logContext,
             metadata: [
                 "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(count)",
                 "zookeeper.lock.limit": "\(limit)",

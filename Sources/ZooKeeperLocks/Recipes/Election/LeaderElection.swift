@@ -151,6 +151,7 @@ public struct LeaderElection: Sendable {
     /// - If leadership is lost, `lead` is cancelled. After it finishes, the candidate rejoins the election with a new
     ///   token.
     /// - If `lead` returns on its own, the candidate resigns and rejoins behind all other candidates.
+    /// - If `lead` throws, the candidate logs the error and does the same. This needs the behaviour version `.v3`.
     /// - If the leader is asked to resign, `lead` is cancelled after ``Options/revocationGracePeriod``, if that is set.
     /// - If the calling task is cancelled, or the client or the task's service shuts down, `lead` is cancelled. This
     ///   method returns after `lead` has finished and the candidate has resigned.
@@ -158,9 +159,9 @@ public struct LeaderElection: Sendable {
     /// After a term of less than a second, the candidate pauses before it rejoins. The pause starts at 50 ms and
     /// doubles with each consecutive short term, up to 5 s. The third consecutive short term logs a warning.
     ///
-    /// - Throws: Any error thrown by `lead`, except errors caused by its cancellation and a
+    /// - Throws: Before `.v3`, any error thrown by `lead`, except errors caused by its cancellation and a
     ///   ``LockError/lost(_:_:token:)`` for this election. Throws ``LockError/session(_:)`` if rejoining cannot succeed
-    ///   because a permission is missing or the client is closed.
+    ///   because a permission or the chroot is missing, or the client is closed.
     public func run(
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
@@ -204,6 +205,9 @@ public struct LeaderElection: Sendable {
         } catch  where mustResign || lease.currentLoss() != nil {
             // Treat any error from `lead` as a result of stopping it. If the lease is lost, the caller throws that.
             TermReporter(self).reportLateError(error)
+        } catch  where client.behavior.survivesLeaderErrors {
+            guard !client.mustStopCurrentTask else { return TermReporter(self).reportLateError(error) }
+            TermReporter(self).reportFailure(error, in: lock.queue.metrics)
         }
     }
 

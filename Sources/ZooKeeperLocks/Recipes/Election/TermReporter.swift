@@ -1,6 +1,10 @@
 import Logging
 import ZooKeeper
 
+#if MetricsSupport
+internal import CoreMetrics
+#endif
+
 /// Writes the log messages and the leader gauge of one candidate.
 struct TermReporter: Sendable {
     private let path: NodePath
@@ -51,8 +55,17 @@ struct TermReporter: Sendable {
     func reportShortTerms(_ count: Int, pause: Duration) {
         log(
             .warning,
-            "leadership keeps ending within a second, so the candidate backs off; check why the leader's work returns",
+            "leadership keeps ending within a second, so the candidate backs off; check why the leader's work ends",
             ["zookeeper.election.short-terms": "\(count)", "zookeeper.election.pause": "\(pause)"])
+    }
+
+    func reportFailure(_ error: any Error, in metrics: LockMetrics?) {
+        #if MetricsSupport
+        metrics?.series.failures?.increment()
+        #endif
+        log(
+            .error, "the leader's work failed, so the candidate resigns and rejoins the election",
+            ["zookeeper.error": "\("\(error)".sanitized)"])
     }
 
     /// Logs an error that the leader's work threw while it was being stopped, unless the error only reports that.
@@ -60,8 +73,8 @@ struct TermReporter: Sendable {
         if case LockError.lost(path, _, _) = error { return }
         guard !error.isCancellation else { return }
         log(
-            .notice, "the leader's work threw an error after leadership was lost or revoked",
-            ["zookeeper.error": "\(error)"])
+            .notice, "the leader's work threw an error after leadership was lost or revoked, or during a shutdown",
+            ["zookeeper.error": "\("\(error)".sanitized)"])
     }
 
     private func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata) {

@@ -1,7 +1,7 @@
 extension DistributedLock: Lockable {
     /// Acquires the lock for code that accepts any ``Lockable``; in other code, use `acquire`.
     ///
-    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// Since behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
     /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {
@@ -20,7 +20,7 @@ extension DistributedLock: Lockable {
 extension DistributedReadWriteLock.Side: Lockable {
     /// Acquires this side of the lock for code that accepts any ``Lockable``; in other code, use `acquire`.
     ///
-    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// Since behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
     /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {
@@ -39,7 +39,7 @@ extension DistributedReadWriteLock.Side: Lockable {
 extension DistributedSemaphore: Lockable {
     /// Acquires one permit for code that accepts any ``Lockable``; in other code, use `acquire`.
     ///
-    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// Since behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
     /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {
@@ -58,7 +58,7 @@ extension DistributedSemaphore: Lockable {
 extension MultiLock: Lockable {
     /// Acquires all of the locks for code that accepts any ``Lockable``; in other code, use `acquire`.
     ///
-    /// With behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
+    /// Since behaviour version `.v2`, a cancelled call throws `CancellationError`, whereas `acquire` throws a
     /// ``LockError``.
     @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease {

@@ -28,7 +28,7 @@ import _ZooKeeperMutex
 /// - the read lock while it holds the write lock;
 /// - the read lock while it holds the read lock, if a writer is queued between the two requests.
 ///
-/// The body's child tasks count as nested too. With the behaviour version `.v2`, a `Task { }` that the body starts
+/// The body's child tasks count as nested too. Since the behaviour version `.v2`, a `Task { }` that the body starts
 /// waits like any other caller unless it can join the lease, so the body must not await it. With `.v1`, it counts as
 /// nested while the body holds the lock.
 ///

@@ -13,7 +13,8 @@ extension RunOnce {
 
     /// Makes a call's first check. It counts as waiting, because the reads of a stampede would delay every other lock.
     func checkResult(within timeout: Duration?) async throws -> (RunOnceEvaluator, RunOnceEvaluator.Decision) {
-        let place = try WaitingPlace.take(for: .runOnce, at: lock.path, on: client, metrics: lock.queue.metrics)
+        let place = try WaitingPlace.take(
+            for: .runOnce, at: lock.path, hasTimeout: timeout != nil, on: client, metrics: lock.queue.metrics)
         defer { place?.leave() }
         let retry = RetryDeadline(timeout)
         return try await client.endingAtShutdownInOutage(on: path) { () async throws(LockError) in

@@ -1,5 +1,6 @@
 #if ServiceLifecycleSupport
 public import ServiceLifecycle
+import ZooKeeper
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -21,6 +22,7 @@ public struct ScheduledService: Service {
     public func run() async throws {
         var runner = JobRunner(job, origin: origin, outlivesSchedule: true)
         try await runner.run(isolation: #isolation, body)
+        await job.client.waitForOwnShutdownIfStoppedByGroup()
     }
 }
 

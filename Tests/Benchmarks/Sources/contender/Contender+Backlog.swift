@@ -9,7 +9,8 @@ extension Contender {
     /// With `waiters`, it reports the memory of that many calls. Otherwise, all calls time out. It closes the
     /// client, so the request needs a process of its own.
     static func backlog(_ request: Request, _ sessions: Sessions) async throws -> Response {
-        let client = try await sessions.first(1)[0]
+        // Rejected calls would lower the averages.
+        let client = try await sessions.connect(waitingLimit: .max)
         let backlog = Backlog(try client.keyedLock(request.path))
         await backlog.blockResponses()
         // The client sends the requests of its first 64 calls, and keeps all others until there is a response.

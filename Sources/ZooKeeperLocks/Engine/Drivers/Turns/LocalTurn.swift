@@ -22,6 +22,9 @@ final class LocalTurn: LeaseHolder {
 
     var grant: (token: FencingToken, time: Uptime)? { (turn.token, start) }
 
+    /// Whether the turn was lost, or the task that ends it is cancelled. One of its writes may then still be in flight.
+    var wasInterrupted: Bool { Task.isCancelled || holdState.withLock { $0.loss != nil } }
+
     func withHoldState<R: Sendable>(_ body: (inout HoldState<LeaseEvent>) -> R) -> R {
         holdState.withLock { body(&$0) }
     }
@@ -52,11 +55,12 @@ final class LocalTurn: LeaseHolder {
         await departing.release()
     }
 
-    /// Ends the turn so that the next one can start. The znode is kept, because the next turn has a larger token.
+    /// Ends the turn so that the next one can start.
     func forceRelease(after limit: Duration) {
         guard requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
         contender.client.reportLimited(
             .error, "a holder exceeded maximumHold during its turn and did not stop; starting the next turn",
+            context: logContext,
             metadata: ["zookeeper.lock.path": "\(contender.path)", "zookeeper.lock.limit": "\(limit)"])
     }
 }

@@ -119,8 +119,9 @@ final class ProcessTurns: Sendable {
         let node = turn.turn.node
         // Never pass an expired lease on to the next turn.
         if let loss = turn.contender.currentLoss(nil) { lost(node, loss) }
-        let now = now
+        let (now, needsNewNode) = (now, turn.wasInterrupted && lockQueue.client.behavior.fencesInterruptedTurns)
         return step { state in
+            if needsNewNode { state.machine.revoked(node) }
             if state.holder === turn { state.holder = nil }
             state.machine.ended(turn.turn, at: now)
             return state.machine.node == .none ? turn.contender : nil

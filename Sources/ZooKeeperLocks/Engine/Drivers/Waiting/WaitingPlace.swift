@@ -25,8 +25,8 @@ final class WaitingPlace: Sendable {
 
     private init(_ places: Places, _ locks: InlineBag<Int>) { (self.places, self.locks) = (places, locks) }
 
-    private static func places(of client: ZooKeeperClient) -> Places? {
-        client.configuration.maximumWaitingCalls.map { count in
+    private static func places(of client: ZooKeeperClient, hasTimeout: Bool = true) -> Places? {
+        client.behavior.waitingLimit(hasTimeout: hasTimeout).map { count in
             client.attachments.value(of: Places.self) { Places(count: count) }
         }
     }
@@ -40,9 +40,10 @@ final class WaitingPlace: Sendable {
     ///
     /// - Parameter paths: All paths of a multi-lock request, of which `path` is the first.
     @inline(never) static func take(
-        for recipe: RecipeKind, at path: NodePath, of paths: [NodePath]? = nil, depth: Int, on client: ZooKeeperClient
+        for recipe: RecipeKind, at path: NodePath, of paths: [NodePath]? = nil, depth: Int, hasTimeout: Bool,
+        on client: ZooKeeperClient
     ) throws(LockError) -> WaitingPlace? {
-        guard let places = places(of: client) else { return nil }
+        guard let places = places(of: client, hasTimeout: hasTimeout) else { return nil }
         var locks = InlineBag<Int>()
         if let paths {
             for path in paths { locks.add(path.hashValue) }
@@ -70,10 +71,10 @@ final class WaitingPlace: Sendable {
 
     /// Takes a place for requests that are sent without a queue, and so have no ``ObservedWait`` to count a rejection.
     static func take(
-        for recipe: RecipeKind, at path: NodePath, on client: ZooKeeperClient, metrics: LockMetrics?
+        for recipe: RecipeKind, at path: NodePath, hasTimeout: Bool, on client: ZooKeeperClient, metrics: LockMetrics?
     ) throws(LockError) -> WaitingPlace? {
         do {
-            return try take(for: recipe, at: path, depth: Nesting(of: client).depth, on: client)
+            return try take(for: recipe, at: path, depth: Nesting(of: client).depth, hasTimeout: hasTimeout, on: client)
         } catch {
             if case .session(let cause) = error, cause.code == .tooManyWaitingCalls {
                 ObservedWait.recordRejection(in: metrics)

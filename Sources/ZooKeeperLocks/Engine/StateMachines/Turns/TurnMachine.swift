@@ -24,7 +24,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     private var lostTurns: Set<Turn> = []
     private var contention = Contention.unknown
     private var hasRequestedListing = false
-    /// Whether another client has asked this process to release the lock.
+    /// Whether the znode must be released after the current turn.
     private var isRevoked = false
     private var lastTurn: UInt32 = 0
     private var lastNode = 0
@@ -145,7 +145,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         if !waiters.isEmpty { enterQueue(tryTicket: tryTicket.take()) }
     }
 
-    /// Handles a revocation request by releasing the znode after the current turn.
+    /// Releases the znode after the current turn, because of a revocation request, a shutdown or an interrupted turn.
     mutating func revoked(_ entry: Int) {
         guard case .held(entry, _) = node else { return }
         isRevoked = true
