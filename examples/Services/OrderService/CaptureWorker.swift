@@ -1,28 +1,15 @@
-import Logging
 import ServiceLifecycle
-import ZooKeeperLocks
 
-/// Captures the payments of completed orders, on one instance at a time.
+/// Captures the payments of completed orders. It runs only on the elected leader.
 struct CaptureWorker: Service {
-    let lock: DistributedLock
     let store: Store
     let payments: Payments
-    let logger: Logger
 
     func run() async throws {
-        do {
-            try await cancelWhenGracefulShutdown {
-                while true {
-                    do {
-                        try await lock.withLock { _ in try await capturePayments() }
-                    } catch {
-                        if Task.isCancelled || Task.isShuttingDownGracefully { return }
-                        logger.warning("will retry: \(error)")
-                    }
-                    try await Task.sleep(for: .seconds(1))
-                }
-            }
-        } catch is CancellationError {}
+        while !Task.isShuttingDownGracefully {
+            try await capturePayments()
+            try await Task.sleep(for: .seconds(1))
+        }
     }
 
     private func capturePayments() async throws {

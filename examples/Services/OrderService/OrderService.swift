@@ -44,16 +44,16 @@ import ZooKeeperLocks
     private func serve(_ settings: ZooKeeperClient.Configuration, _ store: Store, _ payments: Payments) async throws {
         let logger = Logger.errorsOnly("order-service")
         var configuration = settings
-        configuration.behaviorVersion = .v2
-        configuration.maximumWaitingCalls = 1_000
+        configuration.behaviorVersion = .v3
         let client = try ZooKeeperClient(configuration)
-        let products = try client.keyedLock("/shop/products", options: .init(maximumHold: .seconds(60)))
-        let shop = Shop(products: products, store: store, payments: payments)
-        let worker = CaptureWorker(
-            lock: try client.lock("/shop/captures"), store: store, payments: payments, logger: logger)
-        let server = server(for: shop.router, logger: logger)
+        let products = try client.keyedLock("/products", options: .init(maximumHold: .seconds(60)))
+        let server = server(for: Shop(products: products, store: store, payments: payments).router, logger: logger)
+        let worker = try client.election("/captures").service { CaptureWorker(store: store, payments: payments) }
+        let job = try client.schedule("/stock-report", every: .seconds(60)).service { time, _ in
+            try await store.recordStock(at: time)
+        }
         let group = ServiceGroup(
-            services: [client, worker, server], gracefulShutdownSignals: [.sigterm, .sigint], logger: logger)
+            services: [client, worker, job, server], gracefulShutdownSignals: [.sigterm, .sigint], logger: logger)
         try await group.run()
     }
 

@@ -16,7 +16,7 @@ struct Shop: Sendable {
             guard id.utf8.count <= 100 else {
                 throw HTTPError(.badRequest, message: "an order ID has at most 100 bytes")
             }
-            return try await place(Order(sku: product(in: context), id: id))
+            return try await place(Order(sku: context.parameters.require("sku"), id: id))
         }
         router.get("/products/:sku/orders") { _, context in try await export(product(in: context)) }
         return router
@@ -24,7 +24,7 @@ struct Shop: Sendable {
 
     private func product(in context: BasicRequestContext) async throws -> String {
         let sku = try context.parameters.require("sku")
-        guard try await store.hasProduct(sku) else { throw HTTPError(.notFound, message: "no such product") }
+        guard try await store.hasProduct(sku) else { throw Store.UnknownProduct() }
         return sku
     }
 

@@ -1,6 +1,5 @@
 import Hummingbird
 import Logging
-import ZooKeeper
 import ZooKeeperLocks
 
 /// Turns the errors of all routes into status codes.
@@ -15,18 +14,18 @@ struct StatusMiddleware: RouterMiddleware {
             guard let status = status(for: error) else { throw error }
             // The description of a `LockError` has host names and paths, so it belongs in the log.
             context.logger.info("\(error)")
-            throw HTTPError(status, message: (error as? LockError)?.category.description ?? "\(type(of: error))")
+            throw HTTPError(status, message: LockError.Category(error)?.description ?? "\(type(of: error))")
         }
     }
 
     func status(for error: any Error) -> HTTPResponse.Status? {
-        let lockError = error as? LockError ?? (error as? ZooKeeperError).map(LockError.session)
-        return switch lockError?.category {
+        switch LockError.Category(error) {
         case .busy: .conflict
         case .overloaded: .tooManyRequests
         case .unavailable, .shuttingDown, .cancelled, .lost: .serviceUnavailable
         case .invalidUse: .badRequest
-        case nil where error is CancellationError || error is Store.StaleToken: .serviceUnavailable
+        case nil where error is Store.UnknownProduct: .notFound
+        case nil where error is Store.StaleToken: .serviceUnavailable
         case nil where error is Payments.Failure: .badGateway
         default: nil
         }

@@ -1,3 +1,4 @@
+import Foundation
 import GRDB
 import ZooKeeperLocks
 
@@ -5,6 +6,8 @@ import ZooKeeperLocks
 struct Store: Sendable {
     /// A later holder of the product's lock has already used the database.
     struct StaleToken: Error {}
+
+    struct UnknownProduct: Error {}
 
     enum Availability { case inStock, soldOut, alreadyOrdered }
 
@@ -20,6 +23,8 @@ struct Store: Sendable {
                         sku TEXT PRIMARY KEY, pieces INTEGER NOT NULL, token BIGINT NOT NULL DEFAULT 0);
                     CREATE TABLE IF NOT EXISTS sales (
                         sku TEXT NOT NULL, id TEXT NOT NULL, captured BOOLEAN NOT NULL DEFAULT 0, PRIMARY KEY (sku, id));
+                    CREATE TABLE IF NOT EXISTS stock_reports (
+                        time TEXT NOT NULL, sku TEXT NOT NULL, pieces INTEGER NOT NULL, PRIMARY KEY (time, sku));
                     INSERT INTO products (sku, pieces) VALUES ('sneaker', \(pieces)) ON CONFLICT DO NOTHING;
                     """)
         }
@@ -36,7 +41,7 @@ struct Store: Sendable {
 
     func check(_ order: Order, token: FencingToken) async throws -> Availability {
         try await database.write { db in
-            try fence(order.sku, token, db)
+            try fence(order.sku, token.rawValue, db)
             let known: SQLRequest<Int> = "SELECT 1 FROM sales WHERE sku = \(order.sku) AND id = \(order.id)"
             guard try known.fetchOne(db) == nil else { return .alreadyOrdered }
             let pieces: SQLRequest<Int> = "SELECT pieces FROM products WHERE sku = \(order.sku)"
@@ -46,18 +51,26 @@ struct Store: Sendable {
 
     func sell(_ order: Order, token: FencingToken) async throws {
         try await database.write { db in
-            try fence(order.sku, token, db)
-            try db.execute(
-                literal: "INSERT INTO sales (sku, id) VALUES (\(order.sku), \(order.id)) ON CONFLICT DO NOTHING")
-            guard db.changesCount == 1 else { return }
+            try fence(order.sku, token.rawValue, db)
+            let sale: SQLRequest<Int> = "SELECT 1 FROM sales WHERE sku = \(order.sku) AND id = \(order.id)"
+            guard try sale.fetchOne(db) == nil else { return }
+            try db.execute(literal: "INSERT INTO sales (sku, id) VALUES (\(order.sku), \(order.id))")
             try db.execute(literal: "UPDATE products SET pieces = pieces - 1 WHERE sku = \(order.sku)")
         }
     }
 
-    private func fence(_ sku: String, _ token: FencingToken, _ db: Database) throws {
-        let token = token.rawValue
+    private func fence(_ sku: String, _ token: Int64, _ db: Database) throws {
         try db.execute(literal: "UPDATE products SET token = \(token) WHERE sku = \(sku) AND token <= \(token)")
-        guard db.changesCount == 1 else { throw StaleToken() }
+        let query: SQLRequest<Int64> = "SELECT token FROM products WHERE sku = \(sku)"
+        guard let stored = try query.fetchOne(db) else { throw UnknownProduct() }
+        guard stored == token else { throw StaleToken() }
+    }
+
+    /// Records the stock of every product, unless an earlier attempt has done so for `time`.
+    func recordStock(at time: Date) async throws {
+        try await database.write { db in
+            try db.execute(literal: "INSERT OR IGNORE INTO stock_reports SELECT \(time), sku, pieces FROM products")
+        }
     }
 
     /// Returns the next page of a product's order IDs.

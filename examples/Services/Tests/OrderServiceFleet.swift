@@ -12,6 +12,7 @@ final class PaymentProvider: Sendable {
     private struct State {
         var authorizations: [String: Int] = [:]
         var captures: Set<String> = []
+        var pendingFailures = 0
         var held: [String: AsyncStream<Void>] = [:]
     }
 
@@ -19,6 +20,10 @@ final class PaymentProvider: Sendable {
 
     var authorizations: [String: Int] { state.withLock { $0.authorizations } }
     var captures: Set<String> { state.withLock { $0.captures } }
+    var pendingFailures: Int { state.withLock { $0.pendingFailures } }
+
+    /// Rejects the next `count` captures.
+    func failCaptures(_ count: Int) { state.withLock { $0.pendingFailures = count } }
 
     /// Delays the first authorization of `id` until the returned continuation finishes.
     func hold(_ id: String) -> AsyncStream<Void>.Continuation {
@@ -32,7 +37,11 @@ final class PaymentProvider: Sendable {
         router.post("/:step") { [self] request, context in
             let id = try await request.decode(as: Order.self, context: context).id
             let isCapture = try context.parameters.require("step") == "captures"
-            let delay = state.withLock { state -> AsyncStream<Void>? in
+            let delay = try state.withLock { state -> AsyncStream<Void>? in
+                if isCapture, state.pendingFailures > 0 {
+                    state.pendingFailures -= 1
+                    throw HTTPError(.serviceUnavailable)
+                }
                 if isCapture { state.captures.insert(id) } else { state.authorizations[id, default: 0] += 1 }
                 return state.held.removeValue(forKey: id)
             }

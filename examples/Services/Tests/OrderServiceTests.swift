@@ -129,7 +129,7 @@ import ZooKeeperTestKit
 
         let broken = try await fleet.whileHolding("broken", on: 1) {
             try await ZooKeeperClient.with(environment.configuration("operator")) { client in
-                let lock = try client.keyedLock("/shop/products").lock(for: "sneaker")
+                let lock = try client.keyedLock("/products").lock(for: "sneaker")
                 let holder = try #require(try await client.queue(of: lock.path).holder)
                 try await lock.break(token: holder.fencingToken)
             }
@@ -137,6 +137,9 @@ import ZooKeeperTestKit
         }
         #expect(broken == "503 lost")
         try await eventually("the retry succeeds") { await fleet.order("broken", at: 0) == "201" }
+
+        fleet.provider.failCaptures(3)
+        try await eventually("the leader's work fails", within: .seconds(120)) { fleet.provider.pendingFailures == 0 }
 
         await server.stop()
         try await fleet.untilSeen("503 unavailable", times: 16)
@@ -153,7 +156,7 @@ import ZooKeeperTestKit
         print("order-service: \(responses.count) orders, responses \(counts.sorted { $0.key < $1.key })")
         let documented: Set = [
             "200", "201", "409 busy", "429 overloaded", "503 unavailable", "503 lost", "503 StaleToken",
-            "503 CancellationError", "no response",
+            "503 cancelled", "no response",
         ]
         #expect(Set(counts.keys).subtracting(documented) == [])
         // Only a loss can keep the buyer from receiving the response to a sale.
@@ -169,5 +172,9 @@ import ZooKeeperTestKit
         try await eventually("the worker has captured every payment", within: .seconds(300)) {
             fleet.provider.captures == Set(responses.keys)
         }
+        try await eventually("the job has recorded the stock", within: .seconds(300)) {
+            try await database.read { try Int.fetchOne($0, sql: "SELECT 1 FROM stock_reports") } != nil
+        }
+        #expect(fleet.instances.flatMap(\.exits).count == 10, "only a deployment stops an instance")
     }
 }
