@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, unit, interface, integration, examples, release]
+        stage: [lint, databases, unit, interface, integration, examples, release]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     container:
