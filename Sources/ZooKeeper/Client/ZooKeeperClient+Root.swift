@@ -2,7 +2,7 @@ extension ZooKeeperClient {
     /// Creates the chroot znode specified in `configuration`, along with any missing parents. An existing znode is left
     /// unchanged.
     ///
-    /// Call this method before ``connect(_:)``. It is safe to call every time your application starts:
+    /// Call this method when you set up a deployment. Calling it at every start would also create a misspelt chroot.
     ///
     /// ```swift
     /// let configuration = ZooKeeperClient.Configuration(servers: "zk1:2181,zk2:2181/shop", behaviorVersion: .v3)

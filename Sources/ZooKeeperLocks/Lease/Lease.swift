@@ -145,8 +145,8 @@ public final class Lease: Sendable {
     /// write after its znode has been deleted. Such a transaction fails with `noNode`, and the failed operation is the
     /// last one. A ``MultiLock`` appends a check for each of its znodes, and the failed operation is one of those.
     ///
-    /// If the tasks of the process take turns, they share one znode, so the check does not detect that the turn has
-    /// passed to another task.
+    /// If the tasks of the process take turns, they share one znode, so the check may not detect that the turn has
+    /// passed to another task; see <doc:Fairness#Fencing-tokens>.
     public func `guard`(_ transaction: Transaction) -> Transaction {
         var guarded = transaction
         for node in contender.guardedNodes() { guarded.check(node) }

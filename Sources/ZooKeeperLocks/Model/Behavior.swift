@@ -76,6 +76,12 @@ struct Behavior {
     /// Whether a candidate rejoins its election after the leader's work has thrown an error.
     var survivesLeaderErrors: Bool { includesV3 }
 
+    /// Returns whether an election or a job retries after `error`, because an operator may still create the chroot.
+    func waitsForChroot(after error: any Error) -> Bool {
+        guard includesV3, case LockError.session(let cause) = error else { return false }
+        return cause.code == .chrootMissing
+    }
+
     /// Runs the wait of a method with untyped `throws`.
     @inline(__always) func untyped<Held>(_ wait: () async throws -> Held) async throws -> Held {
         do {

@@ -1,3 +1,4 @@
+import Logging
 import ZooKeeper
 
 extension ZooKeeperClient {
@@ -11,6 +12,20 @@ extension ZooKeeperClient {
         } onShutdown: {
             wakeUp.resolve(())
         }
+    }
+
+    /// Like ``sleep(until:)``, for a length of time.
+    func sleep(for pause: Duration) async {
+        let wakeUp = Promise<Void>()
+        let timer = TimerThread.shared.schedule(at: .now + pause) { wakeUp.resolve(()) }
+        defer { TimerThread.shared.cancel(timer) }
+        await sleep(until: wakeUp)
+    }
+
+    func sleepWithoutChroot(_ error: any Error) async {
+        reportLimited(
+            .error, "an election or a job is waiting for the chroot", metadata: ["zookeeper.error": "\(error)"])
+        await sleep(for: TermBackoff.longestPause)
     }
 
     /// Whether a recipe that runs for the lifetime of a service must return.

@@ -78,7 +78,7 @@ def arguments():
         if options.cost or options.counters or options.workloads:
             parser.error("--overload cannot be combined with --cost, --counters or --workloads")
         options.peers = options.peers or ",".join(overload.PEERS)
-        if not set(options.peers.split(",")) <= set(overload.PEERS):
+        if not set(options.peers.split(",")) <= {*overload.PEERS, "none"}:
             parser.error(f"--overload supports only these peers: {', '.join(overload.PEERS)}")
     if options.cost:
         options.peers = "floor-fast"

@@ -27,8 +27,9 @@ def checks(libraries: dict[str, Series]) -> list[dict]:
         result, label = libraries.get(name, Series()).at(factor), f"{name}, {factor}×"
         check(f"{label}: grants relative to the capacity", result and result.share, share)
         check(f"{label}: arrivals relative to the schedule", result and result.arrival_rate / result.capacity / factor, 0.95)
+        megabytes = result and max(result.early_bytes, result.late_bytes) / 1e6
+        check(f"{label}: MB of memory", megabytes, 100 if name == contenders.LIMITED else 150, at_least=False)
         if name == contenders.LIMITED:
-            check(f"{label}: MB of memory", result and max(result.early_bytes, result.late_bytes) / 1e6, 100, at_least=False)
             check(f"{label}: p99 wait in ms", result and result.p99_wait_ms, TIMEOUT_SECONDS * 1e3 / 2, at_least=False)
     double, etcd = ours.at(2), libraries.get("etcd", Series()).at(2)
     check("2×: seconds of load", double and double.step.seconds, 60)

@@ -143,9 +143,10 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func runEndsWhenBodyThrows() async throws {
+    @Test func runEndsWhenBodyThrowsBeforeVersion3() async throws {
         struct Oops: Error {}
-        try await SharedServer.withClient { client in
+        try await SharedServer.withClient { shared in
+            let client = try await ZooKeeperClient.connect(shared.configuration.with(behavior: .v2))
             let ann = try candidate("ann", client)
             await #expect(throws: Oops.self) { try await ann.run { _ in throw Oops() } }
             try await expectNoChildren(at: ann.path, client)

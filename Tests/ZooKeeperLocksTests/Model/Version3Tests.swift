@@ -63,8 +63,6 @@ import _ZooKeeperMutex
         var calls: [() async throws -> Void] = [
             { try await client.runOnce("/once").run { _ in } },
             { try await client.batchClaim("/rows").claim(["a"], upTo: 1).release() },
-            { try await client.election("/leader").run { _ in } },
-            { try await client.schedule("/job", every: .seconds(1)).run { _, _ in } },
             { try await client.ensureExists("/a/b") },
             { try await client.checkReadiness(timeout: .seconds(600)) },
         ]
@@ -80,6 +78,22 @@ import _ZooKeeperMutex
         try await client.lock("/lock").withLock { _ in }
         try await client.checkReadiness(timeout: .seconds(600))
         for client in [client, earlier] { await client.close() }
+    }
+
+    @Test(arguments: [false, true]) func electionOrJobWaitsForTheChroot(isJob: Bool) async throws {
+        let (network, lines) = (MemoryNetwork(), Recorder<String>())
+        let client = try network.start(network.configuration(chroot: "/shop").with(behavior: .v3).logging(to: lines))
+        let creation = Task {
+            try await lines.line(containing: "waiting for the chroot")
+            try await network.connect(network.configuration()).close(afterCreating: NodePath("/shop"), acl: [.open])
+        }
+        if isJob {
+            try await client.schedule("/job", every: .seconds(1)).run { _, _ in await client.shutDown() }
+        } else {
+            try await client.election("/leader").run { _ in await client.shutDown() }
+        }
+        #expect(client.isShuttingDown)
+        try await creation.value
     }
 
     enum TurnEnd: CaseIterable { case returned, thrown, cancelled, lost, forced }

@@ -181,6 +181,8 @@ final class SessionKeeper: Sendable {
         if case .shuttingDown = event { return }
         if event != .suspended { rejectionProbe.stop() }
         if case .ended = event, case let clock = session.silenceClock { earlierSilence.withLock { $0 = clock } }
+        // The chroot may have been created after the session's first check. No write succeeds without it.
+        if session.validUntil(confirmed: false) != nil { chroot.recordFound() }
         switch event {
         case .connected(let epoch):
             if epoch == 1, let warning = configuration.warning(forNegotiatedTimeout: session.timeout) {

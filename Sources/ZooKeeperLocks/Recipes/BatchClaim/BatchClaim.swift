@@ -120,9 +120,10 @@ public struct BatchClaim: Sendable {
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
         if let error = validationError(items, count) { throw .session(error) }
+        let hasTimeout = timeout != nil
         let timeout = try client.behavior.claimTimeout(timeout, on: path)
         let place = try WaitingPlace.take(
-            for: .batchClaim, at: path, hasTimeout: timeout != nil, on: client, metrics: metrics)
+            for: .batchClaim, at: path, hasTimeout: hasTimeout, on: client, metrics: metrics)
         defer { place?.leave() }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit

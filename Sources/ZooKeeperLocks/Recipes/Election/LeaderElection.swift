@@ -161,7 +161,7 @@ public struct LeaderElection: Sendable {
     ///
     /// - Throws: Before `.v3`, any error thrown by `lead`, except errors caused by its cancellation and a
     ///   ``LockError/lost(_:_:token:)`` for this election. Throws ``LockError/session(_:)`` if rejoining cannot succeed
-    ///   because a permission or the chroot is missing, or the client is closed.
+    ///   because a permission is missing or the client is closed.
     public func run(
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
@@ -180,10 +180,12 @@ public struct LeaderElection: Sendable {
                 // Rejoin the election.
             } catch  where client.isOrderlyStop(error) {
                 return
+            } catch  where client.behavior.waitsForChroot(after: error) {
+                await client.sleepWithoutChroot(error)
             }
             let pause = backoff.pause(afterTermOf: .now - elected)
             if backoff.shouldWarn { TermReporter(self).reportShortTerms(backoff.shortTerms, pause: pause) }
-            if pause > .zero { await wait(for: pause) }
+            if pause > .zero { await client.sleep(for: pause) }
         }
     }
 
@@ -209,14 +211,6 @@ public struct LeaderElection: Sendable {
             guard !client.mustStopCurrentTask else { return TermReporter(self).reportLateError(error) }
             TermReporter(self).reportFailure(error, in: lock.queue.metrics)
         }
-    }
-
-    /// Returns after `pause`, or earlier if the task is cancelled, a shutdown begins or the session ends.
-    private func wait(for pause: Duration) async {
-        let wakeUp = Promise<Void>()
-        let timer = TimerThread.shared.schedule(at: .now + pause) { wakeUp.resolve(()) }
-        defer { TimerThread.shared.cancel(timer) }
-        await client.sleep(until: wakeUp)
     }
 
     private var isShuttingDown: Bool { client.isShuttingDown || ServiceShutdown.hasBegun }

@@ -37,8 +37,8 @@ extension DistributedLock {
         /// 2. At the limit, its lease is lost and its body is cancelled. A body that has not started is not run.
         /// 3. At 110% of the limit, its znode is deleted, whether or not the holder has stopped.
         ///
-        /// If the tasks of a process take turns (see ``fairness``), the limit applies to each turn instead. The znode
-        /// is kept, and the next turn starts with a larger fencing token.
+        /// If the tasks of a process take turns (see ``fairness``), the limit applies to each turn instead. Before the
+        /// behaviour version `.v3`, the next turn uses the same znode, so only its ``FencingToken/turn`` is larger.
         public var maximumHold: Duration?
         /// Whether a `withLock` call nested in another `withLock` on the same lock joins the outer lease instead of
         /// failing. Both lock values must have this option, the same path and the same client.

@@ -47,6 +47,8 @@ struct JobRunner {
                     "the outcome of a scheduled job could not be recorded in time, so the period may run again")
             } catch  where job.client.isOrderlyStop(error) {
                 return
+            } catch  where job.client.behavior.waitsForChroot(after: error) {
+                await job.client.sleepWithoutChroot(error)
             }
         }
     }

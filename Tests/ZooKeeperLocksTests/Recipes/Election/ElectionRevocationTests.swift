@@ -16,9 +16,11 @@ import ServiceLifecycle
     private let requestTimes = Recorder<ContinuousClock.Instant>()
 
     private func withElection(
-        gracePeriod: Duration?, _ body: (LeaderElection) async throws -> Void
+        gracePeriod: Duration?, behavior: ZooKeeperClient.BehaviorVersion = testedBehavior,
+        _ body: (LeaderElection) async throws -> Void
     ) async throws {
-        let client = try await MemoryEnsemble().connect(MemoryEnsemble.testConfiguration.logging(to: lines))
+        let client = try await MemoryEnsemble().connect(
+            MemoryEnsemble.testConfiguration.with(behavior: behavior).logging(to: lines))
         var options = LeaderElection.Options(waitsForConfirmedLease: false)
         options.revocationGracePeriod = gracePeriod
         try await body(client.election("/leader", options: options))
@@ -57,7 +59,7 @@ import ServiceLifecycle
     }
 
     @Test func withoutAGracePeriodTheRequestIsLoggedAndLeftToTheLeader() async throws {
-        try await withElection(gracePeriod: nil) { election in
+        try await withElection(gracePeriod: nil, behavior: .v2) { election in
             let hasStarted = Promise<Void>()
             let candidate = Task {
                 try await election.run { _ in
@@ -152,8 +154,8 @@ import ServiceLifecycle
         }
     }
 
-    @Test func errorOfAnElectedServiceIsThrown() async throws {
-        try await withElection(gracePeriod: nil) { election in
+    @Test func errorOfAnElectedServiceIsThrownBeforeVersion3() async throws {
+        try await withElection(gracePeriod: nil, behavior: .v2) { election in
             await #expect(throws: Failure.self) { try await election.service { Work { throw Failure() } }.run() }
         }
     }

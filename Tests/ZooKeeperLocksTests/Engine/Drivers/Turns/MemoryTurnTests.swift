@@ -281,7 +281,8 @@ import _ZooKeeperMutex
             #expect(await events.next() == nil)
             // The holder does not release the lease.
             let next = try await waiter.value
-            #expect(next.fencingToken.rawValue == lease.fencingToken.rawValue && next.fencingToken > lease.fencingToken)
+            #expect(next.fencingToken > lease.fencingToken)
+            #expect((next.fencingToken.rawValue > lease.fencingToken.rawValue) == (testedBehavior.number >= 3))
             #expect(throws: LockError.lost(lock.path, .heldTooLong, token: lease.fencingToken)) {
                 try lease.checkHeld()
             }
