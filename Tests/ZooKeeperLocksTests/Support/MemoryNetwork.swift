@@ -1,3 +1,4 @@
+import Foundation
 import TestSupport
 import _ZooKeeperMutex
 
@@ -11,7 +12,11 @@ final class MemoryNetwork: Sendable {
 
     /// Every transport that a client has created, in order.
     let transports = Recorder<AddressedTransport>()
-    private let runtime = MemoryRuntime(EnsembleModel.Configuration())
+    private let runtime = {
+        var model = EnsembleModel.Configuration()
+        model.startTime = Int64(Date().timeIntervalSince1970 * 1000)
+        return MemoryRuntime(model)
+    }()
     /// Each network has its own port, because clients of the same addresses share their probes.
     private let port = lastPort.add()
     private let stalled = Locked<Set<String>>([])
