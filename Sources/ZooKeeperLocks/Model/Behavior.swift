@@ -121,6 +121,17 @@ struct Behavior {
         return loss ?? CancellationError()
     }
 
+    // MARK: Run once
+
+    /// Whether a result is stored even if its caller was cancelled or its lease has just ended.
+    var recordsFinishedWork: Bool { includesV3 }
+
+    /// Whether a call accepts a result that was invalidated after the call began.
+    var acceptsSupersededResults: Bool { includesV3 }
+
+    /// Whether a result that cannot be decoded gives a `LockError` instead of a `DecodingError`.
+    var explainsUndecodableResults: Bool { includesV3 }
+
     // MARK: Nesting
 
     /// Whether a `Task { }` that the body of a read-write lock started waits for that lock like any other caller.
