@@ -1,7 +1,7 @@
 /// Requests for callers that have their own deadline. The deadline applies if it is earlier than the request timeout.
 extension ZooKeeperClient {
     /// The deadline for all requests made by the current task.
-    @TaskLocal static var deadline: ContinuousClock.Instant?
+    @TaskLocal package static var deadline: ContinuousClock.Instant?
 
     /// Applies a deadline to all requests that `body` makes. Each request fails with `requestTimedOut` at `deadline`,
     /// or when its request timeout expires if that is earlier.

@@ -65,6 +65,8 @@ public struct ZooKeeperError: Error, Hashable, Sendable {
         case backlog
         /// The call needs more room than the session can ever have.
         case tooLarge
+        /// The stored data does not suit the call, although the call itself is valid.
+        case storedData
         /// The client has reached a limit because the servers were not responding.
         case outage
     }

@@ -49,6 +49,7 @@ extension LockError {
         switch error.diagnosis {
         case .backlog: return .overloaded
         case .tooLarge: return .invalidUse
+        case .storedData: return .misconfigured
         case .outage: return .unavailable
         case nil: break
         }

@@ -26,6 +26,9 @@ struct QueueConfiguration: Sendable {
     var bodyIsService = false
     /// Whether the parent of the queue's path belongs to the same recipe, and is therefore created with the same ACL.
     var isWithinRecipe = false
+    /// Whether the queue is rarely used twice. A contender then creates its path ahead of the entry, and deletes it with
+    /// the release.
+    var isSingleUse = false
     var expectsBusyQueue = false
     /// The path of the keyed lock that this queue belongs to, if any.
     var keyedParent: NodePath?

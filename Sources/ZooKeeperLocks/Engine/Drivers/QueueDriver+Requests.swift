@@ -60,6 +60,7 @@ extension QueueDriver {
             entry.services.writes.submit(
                 write, in: entry.session, timeout: client.configuration.requestTimeout, owner: entry, handler: handler)
         case .direct:
+            if configuration.isSingleUse { createSingleUsePaths(entry) }
             enterDirectly(write.request, access, entry) {
                 entry.driver.created(write.outcome(of: $0), access, entry)
             }
@@ -86,7 +87,10 @@ extension QueueDriver {
                 of: core.machine, deleting: name, usedExtraSequenceNumber: core.usedExtraSequenceNumber,
                 hasLocalSuccessor: !handoffs.isEmpty, isAwaited: isAwaited)
         }
-        let last = exit.emptiesThrough
+        if exit.isGrouped, configuration.isSingleUse, withCore({ $0.driverState.hasCreatedPath }) {
+            return deleteWithPath(name, entry)
+        }
+        let last = configuration.isSingleUse ? nil : exit.emptiesThrough
         if let last { entry.services.fastPaths.recordDeleteSent(sequence: last, in: path) }
         if exit.isGrouped {
             let write = QueueWrite(path: path, kind: .leave(node: node(name)))

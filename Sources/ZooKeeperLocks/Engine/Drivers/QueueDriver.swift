@@ -11,6 +11,8 @@ final class QueueDriver: MachineDriver {
         var record: [UInt8] = []
         /// The znode that was created most recently, so that its path need not be built again.
         var created: (name: String, node: NodePath)?
+        /// Whether the contender has created the path of a single-use queue.
+        var hasCreatedPath = false
         /// The name under which the contender is among its session's ``PermitWaiters``.
         var waitingName: String?
     }

@@ -1,4 +1,5 @@
 import ZooKeeper
+import _ZooKeeperMutex
 
 #if canImport(FoundationEssentials)
 import FoundationEssentials
@@ -15,8 +16,11 @@ extension RunOnce {
     private static let maximumDescriptionLength = 4096
 
     func run(
-        _ compute: (Lease) async throws -> [UInt8], _ evaluator: RunOnceEvaluator, _ lease: Lease
+        _ compute: (Lease) async throws -> [UInt8], _ evaluator: RunOnceEvaluator, _ lease: Lease,
+        in group: RunOnceCalls.Group, calledAt callTime: ContinuousClock.Instant
     ) async throws -> [UInt8] {
+        // Frequent invalidations can overwrite a result before its waiters have read it.
+        if let latest = group.latest.withLock({ $0 }), callTime < latest.start { return latest.bytes }
         while true {
             // The previous holder may already have stored a result.
             let snapshot = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
@@ -26,6 +30,7 @@ extension RunOnce {
                 try await evaluate(snapshot, evaluator)
             }
             if let value = try value(of: decision) { return value }
+            let start = ContinuousClock.now
             let bytes: [UInt8]
             do {
                 bytes = try await compute(lease)
@@ -40,8 +45,28 @@ extension RunOnce {
                 }
                 throw error
             }
-            if try await publish(.value(bytes), replacing: snapshot, lease) { return bytes }
+            let isStored = try await store(bytes, replacing: snapshot, lease)
+            if evaluator.acceptsSuperseded { group.latest.withLock { $0 = (bytes, start) } }
+            if isStored || evaluator.acceptsSuperseded { return bytes }
         }
+    }
+
+    /// Publishes the result of a computation, and returns `false` if it was invalidated in the meantime.
+    private func store(_ bytes: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(LockError)
+        -> Bool
+    {
+        guard client.behavior.recordsFinishedWork else {
+            return try await publish(.value(bytes), replacing: snapshot, lease)
+        }
+        // The application's work has ended, so it is not at fault if this outlasts the lease.
+        _ = lease.currentLoss(.ended)
+        // The task is not cancelled with the caller.
+        return try await Task {
+            await Result { () async throws(LockError) in
+                let limit = ContinuousClock.now + client.configuration.requestTimeout
+                return try await publish(.value(bytes), replacing: snapshot, lease, despiteLossUntil: limit)
+            }
+        }.value.get()
     }
 
     private static func description(of error: any Error) -> String {
@@ -50,12 +75,14 @@ extension RunOnce {
         return text
     }
 
-    /// Stores a result, provided that the lease is still held and the znode has not changed since the computation
-    /// started.
+    /// Stores a result, provided that the lease's znode exists and the result's znode has not changed since the
+    /// computation started.
     ///
+    /// - Parameter limit: Until when to keep trying after the lease has ended. Its znode may still hold the lock.
     /// - Returns: `false` if the result was invalidated during the computation.
     private func publish(
-        _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceSnapshot, _ lease: Lease
+        _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceSnapshot, _ lease: Lease,
+        despiteLossUntil limit: ContinuousClock.Instant? = nil
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
         let record = RunOnceRecord(kind, run: run, owner: .current(label: options.label)).data
@@ -72,8 +99,8 @@ extension RunOnce {
         }
         var losses = 0
         while true {
-            try lease.checkHeld()
             let begin = ContinuousClock.now
+            if begin >= limit ?? begin || lease.currentLoss() == .sessionExpired { try lease.checkHeld() }
             do throws(ZooKeeperError) {
                 recordTimestamp(of: try await client.commit(transaction), sentAt: begin)
                 return true
@@ -86,6 +113,11 @@ extension RunOnce {
                     // An earlier attempt may have stored this result even though its response was lost.
                     let found = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
                         try await readResult()
+                    }
+                    if case .value(let bytes) = kind, found.record?.kind == .invalidated,
+                        client.behavior.acceptsSupersededResults
+                    {
+                        await offerToWaiters(.superseded(bytes, basis: snapshot.zxid), lease)
                     }
                     return found.record?.run == run
                 default:
@@ -100,11 +132,20 @@ extension RunOnce {
         }
     }
 
+    /// Makes one attempt to replace an invalidation. If that fails, the waiters compute the result themselves.
+    private func offerToWaiters(_ kind: RunOnceRecord.Kind, _ lease: Lease) async {
+        var transaction = Transaction()
+        transaction.set(
+            result, data: RunOnceRecord(kind, run: RandomUUID.next(), owner: .current(label: options.label)).data)
+        _ = try? await client.commit(lease.guard(transaction))
+    }
+
     /// Behaves like ``value(timeout:isolation:file:line:_:)``, but stores the result as JSON and returns the decoded
     /// value.
     ///
-    /// - Throws: Any error thrown by ``value(timeout:isolation:file:line:_:)``, or an `EncodingError` or
-    ///   `DecodingError`.
+    /// - Throws: Any error thrown by ``value(timeout:isolation:file:line:_:)``, or an `EncodingError`. If the stored
+    ///   result cannot be decoded, the error is ``LockError/session(_:)`` with the category `misconfigured`, or a
+    ///   `DecodingError` before the behaviour version `.v3`.
     public func value<Value: Codable & Sendable>(
         as type: Value.Type,
         timeout: Duration? = nil,
@@ -116,6 +157,16 @@ extension RunOnce {
         let bytes = try await value(timeout: timeout, isolation: isolation, file: file, line: line) { lease in
             [UInt8](try JSONEncoder().encode(try await compute(lease)))
         }
-        return try JSONDecoder().decode(Value.self, from: Data(bytes))
+        do {
+            return try JSONDecoder().decode(Value.self, from: Data(bytes))
+        } catch  where client.behavior.explainsUndecodableResults {
+            var cause = ZooKeeperError(
+                .invalidArgument, operation: "run once", path: path,
+                detail:
+                    "the stored result cannot be decoded as \(type); make that type accept it or, if the work is safe "
+                    + "to repeat, use a new path or call invalidate(): \(Self.description(of: error).sanitized)")
+            cause.diagnosis = .storedData
+            throw LockError.session(cause)
+        }
     }
 }

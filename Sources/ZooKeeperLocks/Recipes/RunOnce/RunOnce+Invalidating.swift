@@ -2,7 +2,7 @@ public import ZooKeeper
 
 extension RunOnce {
     /// Invalidates the stored result and any computation in progress. Later calls receive a result whose computation
-    /// started after the invalidation. A process that is currently computing repeats its computation.
+    /// started after the invalidation. Before the behaviour version `.v3`, so do the calls in progress.
     ///
     /// The invalidation takes effect immediately for this client and for every computing process. A client that only
     /// reads the result can still get the old one from a server that has not yet applied the invalidation. The lag is
@@ -20,7 +20,10 @@ extension RunOnce {
         let run = RandomUUID.next()
         let record = RunOnceRecord(.invalidated, run: run, owner: .current(label: options.label)).data
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
-        while true {
+        // The first conflict brings the server up to date, so the next two are writes that follow this call. The later
+        // of them is an invalidation, or the result of a computation that began after the earlier one.
+        var conflicts = 0
+        while conflicts < 3 {
             do throws(ZooKeeperError) {
                 return try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
                     let snapshot = try await readResultForWriting()
@@ -37,7 +40,7 @@ extension RunOnce {
                 // If the path does not exist, there is no result or computation to invalidate.
                 case .noNode where error.operation == "create": return
                 // Another client changed the znode first, possibly by storing a result, so try again.
-                case .noNode, .nodeExists, .badVersion: break
+                case .noNode, .nodeExists, .badVersion: conflicts += 1
                 default:
                     guard error.isRetriable, ContinuousClock.now < deadline else { throw error }
                     await error.pauseIfBusy()

@@ -21,7 +21,9 @@ extension RunOnce {
             let snapshot = try await retrying(retry) { () async throws(ZooKeeperError) in
                 try await readResultForWriting()
             }
-            let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
+            let evaluator = RunOnceEvaluator(
+                timeToLive: options.timeToLive, baseline: snapshot.zxid,
+                acceptsSuperseded: client.behavior.acceptsSupersededResults)
             let decision = try await retrying(retry) { () async throws(ZooKeeperError) in
                 try await evaluate(snapshot, evaluator)
             }
@@ -30,12 +32,8 @@ extension RunOnce {
     }
 
     func readResult() async throws(ZooKeeperError) -> RunOnceSnapshot {
-        do throws(ZooKeeperError) {
-            let (data, stat) = try await client.get(result)
-            return RunOnceSnapshot(data, stat)
-        } catch {
-            guard error.code == .noNode else { throw error }
-            return .missing
+        try await calls.resultReads.perform("get", on: result, with: client) { () async throws(ZooKeeperError) in
+            try await client.getIfExists(result).map(RunOnceSnapshot.init) ?? .missing
         }
     }
 
@@ -90,7 +88,10 @@ extension RunOnce {
         let limit = ContinuousClock.now + client.configuration.requestTimeout
         while true {
             do throws(ZooKeeperError) {
-                return try await client.readServerClock(below: result)
+                return try await calls.clockReads.perform("commit", on: result, with: client) {
+                    () async throws(ZooKeeperError) in
+                    try await client.readServerClock(below: result)
+                }
             } catch {
                 guard error.code.isBusy, ContinuousClock.now < limit else { throw error }
                 // If the task is cancelled during the pause, the next attempt throws.

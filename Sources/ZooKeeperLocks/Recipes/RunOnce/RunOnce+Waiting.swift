@@ -14,26 +14,29 @@ extension RunOnce {
     }
 
     func waitForResultOrLock(
-        _ evaluator: RunOnceEvaluator, within timeout: Duration?, file: String, line: Int
+        _ evaluator: RunOnceEvaluator, contention: Promise<Void>, within timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> WaitOutcome {
         // The lock is requested in a child task, which cannot detect that the caller is the holder.
         if timeout == nil, !Task.isCancelled {
             try WaitPlan.checkForSelfDeadlock(lock.queue, holding: Nesting(of: client))
         }
+        let onPosition: @Sendable (QueuePosition) -> Void = { if $0.ahead > 0 { contention.resolve(()) } }
         let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {
                 do throws(LockError) {
-                    return .lock(.success(try await lock.acquire(timeout: timeout, file: file, line: line)))
+                    return .lock(
+                        .success(
+                            try await lock.acquire(
+                                timeout: timeout, onPosition: timeout == .zero ? nil : onPosition, file: file,
+                                line: line)))
                 } catch {
                     return .lock(.failure(error))
                 }
             }
             group.addTask {
-                do throws(ZooKeeperError) {
-                    return .result(try await waitForResult(evaluator))
-                } catch {
-                    return .result(nil)
-                }
+                // A call that gets the lock immediately needs no watch.
+                guard timeout != .zero, await contention.valueUnlessCancelled() != nil else { return .result(nil) }
+                return .result(try? await waitForResult(evaluator))
             }
             var role: Result<WaitOutcome, LockError>?
             for await event in group {
@@ -55,21 +58,29 @@ extension RunOnce {
     private func waitForResult(_ evaluator: RunOnceEvaluator) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision
     {
         var cursor = ChangeCursor()
-        var evaluator = evaluator
-        let outcome = try await cursor.next(&evaluator) { evaluator async throws(ZooKeeperError) in
+        var seen = evaluator.baseline
+        let outcome = try await cursor.next(&seen) { seen async throws(ZooKeeperError) in
             while true {
-                do throws(ZooKeeperError) {
-                    let (data, stat, watch) = try await client.getAndWatch(result)
-                    let decision = evaluator.decision(for: RunOnceSnapshot(data, stat), isExpired: true)
-                    return (decision == .compute ? nil : decision, watch)
-                } catch {
-                    guard error.code == .noNode else { throw error }
-                }
-                let (stat, watch) = try await client.existsAndWatch(result)
-                if stat == nil { return (nil, watch) }
+                let (hasChanged, watch) = try await watchResult(since: seen)
+                guard hasChanged else { return (RunOnceEvaluator.Decision?.none, watch) }
+                let snapshot = try await readResult()
+                seen = snapshot.zxid
+                let decision = evaluator.decision(for: snapshot, isExpired: true)
+                if decision != .compute { return (decision, watch) }
             }
         }
         guard let outcome else { throw ZooKeeperError(.cancelled, operation: "get", path: result) }
         return outcome
+    }
+
+    /// Watches the result without downloading it. A missing one is watched through its parent, because the server would
+    /// keep a watch on a znode that is never created.
+    private func watchResult(since zxid: Int64) async throws(ZooKeeperError) -> (hasChanged: Bool, Watch) {
+        guard zxid != RunOnceSnapshot.missing.zxid else {
+            let (names, watch) = try await client.childrenAndWatch(path)
+            return (names.contains(Self.resultName), watch)
+        }
+        let (stat, watch) = try await client.existsAndWatch(result)
+        return (stat?.mzxid != zxid, watch)
     }
 }

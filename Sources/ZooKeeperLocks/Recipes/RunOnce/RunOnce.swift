@@ -89,8 +89,10 @@ public struct RunOnce: Sendable {
     /// The maximum size of a result, in bytes.
     public static let maximumLength = 950_000
 
+    static let (lockName, resultName) = ("lock", "result")
+
     let lock: DistributedLock
-    var result: NodePath { path.appending(unchecked: "result") }
+    var result: NodePath { path.appending(unchecked: Self.resultName) }
 
     /// Creates a handle to the shared result at `path`.
     ///
@@ -106,11 +108,11 @@ public struct RunOnce: Sendable {
         var configuration = QueueConfiguration()
         configuration.label = options.label
         configuration.acl = options.acl
-        configuration.isWithinRecipe = true
+        (configuration.isWithinRecipe, configuration.isSingleUse) = (true, true)
         (configuration.recipe, configuration.metricsName) = (.runOnce, options.metricsName)
         configuration.waitsForConfirmedLease = options.waitsForConfirmedLease
         configuration.maximumHold = options.maximumHold
-        lock = try DistributedLock(path.appending("lock"), client: client, configuration: configuration)
+        lock = try DistributedLock(path.appending(Self.lockName), client: client, configuration: configuration)
         self.path = path
         self.options = options
     }
@@ -120,9 +122,12 @@ public struct RunOnce: Sendable {
     /// Returns the stored result if it is valid. Otherwise, waits for another process to compute it, or computes it in
     /// this process.
     ///
-    /// `compute` runs on the caller's actor, in its own task, which is cancelled if the lease is lost. If the result is
-    /// invalidated during the computation, `compute` runs again. If `compute` requests the same result, that call
-    /// throws ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
+    /// `compute` runs on the caller's actor, in its own task, which is cancelled if the lease is lost. If `compute` requests
+    /// the same result, that call throws ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
+    ///
+    /// With the behaviour version `.v3`, whatever `compute` returns is stored, even after a cancellation, so it must throw
+    /// if it stops early. It runs at most once in each call. Earlier versions discard the result of a cancelled
+    /// computation, and repeat one during which the result was invalidated.
     ///
     /// Like a wait for a lock, this call survives connection loss and unresponsive servers. The result is stored in the
     /// child znode `result`. If that znode contains another application's data, the call leaves it unchanged and throws
@@ -167,9 +172,12 @@ public struct RunOnce: Sendable {
         let begin = ContinuousClock.now
         let (evaluator, decision) = try await checkResult(within: timeout)
         if let value = try value(of: decision) { return value }
+        let group = calls.join(path)
+        defer { calls.leave(path) }
         while true {
             switch try await waitForResultOrLock(
-                evaluator, within: timeout?.remaining(since: begin), file: file, line: line)
+                evaluator, contention: group.contention, within: timeout?.remaining(since: begin), file: file,
+                line: line)
             {
             case .resolved(let decision):
                 if let value = try value(of: decision) { return value }
@@ -178,7 +186,7 @@ public struct RunOnce: Sendable {
                 do {
                     return try await lease.run(
                         { lease in
-                            let bytes = try await run(compute, evaluator, lease)
+                            let bytes = try await run(compute, evaluator, lease, in: group, calledAt: begin)
                             result = bytes
                             return bytes
                         }, isolation: isolation)

@@ -43,6 +43,8 @@ struct RunOnceEvaluator: Sendable {
     var timeToLive: Duration?
     /// The zxid of the record that the caller read first. Failures up to this zxid apply only to earlier callers.
     var baseline: Int64
+    /// Whether the caller accepts a result that misses only invalidations which came after its call.
+    var acceptsSuperseded = false
 
     /// - Parameter isExpired: Whether the time to live has passed. It is ignored unless ``dependsOnTime(_:)`` returns
     ///   `true`.
@@ -50,7 +52,8 @@ struct RunOnceEvaluator: Sendable {
         switch snapshot.record?.kind {
         case .value(let bytes): isExpired && dependsOnTime(snapshot) ? .compute : .value(bytes)
         case .failure(let description) where snapshot.zxid > baseline: .failure(description, by: snapshot.record?.owner)
-        case .failure, .invalidated, nil: .compute
+        case .superseded(let bytes, let basis) where acceptsSuperseded && baseline <= basis: .value(bytes)
+        case .failure, .invalidated, .superseded, nil: .compute
         }
     }
 

@@ -13,6 +13,10 @@ struct RunOnceRecord: Hashable, Sendable {
         case failure(String)
         /// The previous result or failure is no longer valid.
         case invalidated
+        /// A result that was invalidated during its computation, which began when the znode's `mzxid` was `basis`.
+        ///
+        /// It is stored as an invalidation with an extra field and a payload, both of which 0.6.0 and earlier ignore.
+        case superseded([UInt8], basis: Int64)
     }
 
     var kind: Kind
@@ -25,6 +29,7 @@ struct RunOnceRecord: Hashable, Sendable {
         var run: String
         var owner: Owner?
         var failure: String?
+        var basis: Int64?
     }
 
     init(_ kind: Kind, run: String, owner: Owner?) {
@@ -39,7 +44,8 @@ struct RunOnceRecord: Hashable, Sendable {
         switch header.kind {
         case "value": kind = .value(Array(data[(end + 1)...]))
         case "failure": kind = .failure(header.failure ?? "")
-        case "invalidated": kind = .invalidated
+        case "invalidated":
+            kind = header.basis.map { .superseded(Array(data[(end + 1)...]), basis: $0) } ?? .invalidated
         default: return nil
         }
         run = header.run
@@ -63,6 +69,7 @@ struct RunOnceRecord: Hashable, Sendable {
         switch kind {
         case .value(let bytes): (header.kind, payload) = ("value", bytes)
         case .failure(let description): (header.kind, header.failure) = ("failure", description)
+        case .superseded(let bytes, let basis): (header.basis, payload) = (basis, bytes)
         case .invalidated: break
         }
         let encoder = JSONEncoder()

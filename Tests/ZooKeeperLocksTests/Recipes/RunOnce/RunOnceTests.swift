@@ -58,8 +58,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func invalidationDuringComputationTriggersRecomputation() async throws {
-        try await MemoryEnsemble().with { client in
+    @Test func invalidationDuringComputationTriggersRecomputationBeforeVersion3() async throws {
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v2)) { client in
             let once = try client.runOnce("/cache")
             for round in 0..<2 {
                 let runs = Counter()

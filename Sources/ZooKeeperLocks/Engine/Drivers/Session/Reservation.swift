@@ -1,4 +1,5 @@
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// A call's place in its session's admission queue and, once it is admitted, the room for its znodes.
 struct Reservation: Sendable {
@@ -23,6 +24,9 @@ struct Reservation: Sendable {
         }
         return delay
     }
+
+    /// Returns whether the session has admitted no other call for the lock with this hash.
+    func isOnlyCall(for lock: Int) -> Bool { admission.state.withLock { $0.queue.locks[lock]?.count == 1 } }
 
     /// How long the session's most recent write took.
     var writeLatency: Duration? {

@@ -1,0 +1,34 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// The extra steps for a queue that is rarely used twice; see ``QueueConfiguration/isSingleUse``.
+///
+/// Its paths are containers, which the servers may delete whenever they are empty. The machine therefore already handles
+/// every outcome of these steps, and a crash leaves nothing behind.
+extension QueueDriver {
+    /// Creates the paths without waiting for the responses, unless another contender of the session is doing that.
+    func createSingleUsePaths(_ entry: Entry) {
+        guard ticket.reservation?.isOnlyCall(for: lockQueue.pathHash) == true,
+            configuration.acl.queueAccessFailure == nil
+        else { return }
+        if configuration.isWithinRecipe, let parent = path.parent {
+            let request = Request.create(parent, data: [], mode: .container, acl: configuration.acl)
+            entry.session.submit(request, deadline: deadline, owner: entry) { _ in }
+        }
+        let request = Request.create(path, data: lockQueue.parentData, mode: .container, acl: configuration.acl)
+        entry.session.submit(request, deadline: deadline, owner: entry) { [self] result in
+            if case .success = result { withCore { $0.driverState.hasCreatedPath = true } }
+        }
+    }
+
+    /// Deletes the contender's znode together with the queue's path, or alone if the path must stay.
+    func deleteWithPath(_ name: String, _ entry: Entry) {
+        let node = node(name)
+        let finish: @Sendable (RequestResult) -> Void = { entry.post(.deleted(name: name, $0.map { _ in })) }
+        entry.session.submit(.commit([.delete(node, version: nil), .delete(path, version: nil)]), deadline: deadline) {
+            [self] result in
+            guard case .failure(let failure) = result, failure.failedOperation == 1 else { return finish(result) }
+            entry.session.submit(.delete(node, version: nil), deadline: deadline, handler: finish)
+        }
+    }
+}

@@ -1,0 +1,143 @@
+public import ZooKeeper
+
+extension ZooKeeperClient {
+    /// Removes the ``RunOnce`` results whose paths are children of `parent`, with those paths, if they were stored or
+    /// invalidated at least `age` ago by the servers' clock. A later call for such a path computes its result again.
+    ///
+    /// The method skips a path while a caller holds or awaits its lock, and any path that has other data or children. It
+    /// sends only a few requests at a time. Concurrent calls wait for a lock named `%removal` under `parent`.
+    ///
+    /// - Returns: The number of results whose removal the servers have confirmed.
+    /// - Throws: The errors of ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, or `CancellationError` at a
+    ///   graceful shutdown. A missing permission for one path is thrown after the other results have been removed.
+    @discardableResult
+    public func removeRunOnceResults(under parent: String, olderThan age: Duration) async throws -> Int {
+        try await ResultRemoval(client: self, parent: NodePath(parent)).run(age: age)
+    }
+}
+
+/// One call of `removeRunOnceResults`.
+struct ResultRemoval: Sendable {
+    private struct Candidate: Sendable {
+        var path: NodePath
+        /// An estimate of the bytes that its read and its deletion take.
+        var size: Int
+    }
+
+    /// The limits on what is in flight, behind which the client's heartbeats wait.
+    private static let (maximumPaths, maximumBytes) = (64, 1 << 20)
+
+    let client: ZooKeeperClient
+    let parent: NodePath
+    private let firstDenial = Promise<LockError>()
+
+    init(client: ZooKeeperClient, parent: NodePath) { (self.client, self.parent) = (client, parent) }
+
+    func run(age: Duration) async throws -> Int {
+        guard age >= .zero else {
+            throw LockError.session(
+                ZooKeeperError(
+                    .invalidArgument, operation: "remove results", path: parent,
+                    detail: "the age must not be negative, but is \(age)"))
+        }
+        // A recreated result has the same version as the removed one, so a second removal could mistake it for that.
+        var configuration = QueueConfiguration(recipe: .runOnce)
+        configuration.isSingleUse = true
+        let lock = try DistributedLock(parent.appending("%removal"), client: client, configuration: configuration)
+        return try await lock.withLock { lease in
+            let own = try await read(lease) { () async throws(ZooKeeperError) in try await client.get(lease.node).stat }
+            let cutoff = own.ctime - Int64(min(age / .milliseconds(1), 1e15).rounded(.up))
+            var names = try await read(lease) { () async throws(ZooKeeperError) in try await client.children(parent) }[
+                ...]
+            var count = 0
+            while !names.isEmpty {
+                if client.mustStopCurrentTask { throw CancellationError() }
+                count += try await remove(names.prefix(Self.maximumPaths), writtenBy: cutoff, lease)
+                names = names.dropFirst(Self.maximumPaths)
+            }
+            if let denial = firstDenial.current { throw denial }
+            return count
+        }
+    }
+
+    private func remove(_ names: ArraySlice<String>, writtenBy cutoff: Int64, _ lease: Lease) async throws -> Int {
+        let paths = names.map { parent.appending(unchecked: $0) }
+        var old = try await inspect(paths, lease) { path async throws(ZooKeeperError) -> Candidate? in
+            let stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
+            guard let stat, stat.mtime <= cutoff else { return nil }
+            return Candidate(path: path, size: Int(stat.dataLength) + 8 * path.string.utf8.count)
+        }[...]
+        var count = 0
+        while let largest = old.map(\.size).max() {
+            let part = old.prefix(max(1, Self.maximumBytes / largest))
+            let deletions = try await inspect(part.map(\.path), lease) { path async throws(ZooKeeperError) in
+                try await self.deletions(for: path, writtenBy: cutoff)
+            }
+            count += try await commit(deletions, lease)
+            old = old.dropFirst(part.count)
+        }
+        return count
+    }
+
+    /// Returns the operations that remove a result. They fail if it changes, or if its lock has a contender.
+    private func deletions(for path: NodePath, writtenBy cutoff: Int64) async throws(ZooKeeperError) -> [Transaction
+        .Operation]?
+    {
+        let result = path.appending(unchecked: RunOnce.resultName)
+        guard let (data, stat) = try await client.getIfExists(result), stat.mtime <= cutoff, RunOnceRecord(data) != nil,
+            let folder = try await client.exists(path), folder.dataLength == 0, folder.numChildren <= 2
+        else { return nil }
+        let lock = Transaction.Operation.delete(path.appending(unchecked: RunOnce.lockName), version: nil)
+        return (folder.numChildren == 2 ? [lock] : []) + [
+            .delete(result, version: stat.version), .delete(path, version: folder.version),
+        ]
+    }
+
+    /// Removes several results in one transaction, leaving out those that make it fail.
+    private func commit(_ deletions: [[Transaction.Operation]], _ lease: Lease) async throws -> Int {
+        var deletions = deletions
+        while !deletions.isEmpty {
+            try lease.checkHeld()
+            var transaction = Transaction()
+            for case .delete(let path, let version) in deletions.joined() { transaction.delete(path, version: version) }
+            do throws(ZooKeeperError) {
+                _ = try await client.commit(lease.guard(transaction))
+                return deletions.count
+            } catch {
+                // A repeated transaction could delete a recreated result, so leave these to the next call.
+                if error.isRetriable { return 0 }
+                guard let failed = error.failedOperation else { throw LockError.session(error) }
+                let owners = deletions.indices.flatMap { repeatElement($0, count: deletions[$0].count) }
+                guard owners.indices.contains(failed) else { throw lease.recordDeletedNode() }
+                if error.code == .notAuthorized { firstDenial.resolve(.session(error)) }
+                deletions.remove(at: owners[failed])
+            }
+        }
+        return 0
+    }
+
+    /// Reads the paths concurrently, and leaves out those that the client may not read.
+    private func inspect<Value: Sendable>(
+        _ paths: [NodePath], _ lease: Lease,
+        _ request: @escaping @Sendable (NodePath) async throws(ZooKeeperError) -> Value?
+    ) async throws -> [Value] {
+        try await withThrowingTaskGroup(of: Value?.self) { group in
+            for path in paths {
+                group.addTask {
+                    do {
+                        return try await read(lease) { () async throws(ZooKeeperError) in try await request(path) }
+                    } catch LockError.session(let error) where error.code == .notAuthorized {
+                        firstDenial.resolve(.session(error))
+                        return nil
+                    }
+                }
+            }
+            return try await group.reduce(into: []) { values, value in if let value { values.append(value) } }
+        }
+    }
+
+    private func read<Value>(_ lease: Lease, _ request: () async throws(ZooKeeperError) -> Value) async throws -> Value
+    {
+        try await RetryDeadline.whileHeld(lease).perform(with: client, on: parent, request)
+    }
+}

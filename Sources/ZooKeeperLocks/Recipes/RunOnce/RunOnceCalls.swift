@@ -1,0 +1,35 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// What the concurrent ``RunOnce`` calls of one client share.
+final class RunOnceCalls: Sendable {
+    /// The calls for one path that have found no valid result.
+    final class Group: Sendable {
+        /// Resolves when one of the calls has had to wait for the lock.
+        let contention = Promise<Void>()
+        /// The latest result that one of the calls has computed, and when that computation began.
+        let latest = Locked<(bytes: [UInt8], start: ContinuousClock.Instant)?>(nil)
+    }
+
+    let resultReads = SharedRequests<RunOnceSnapshot>()
+    let clockReads = SharedRequests<Void>()
+    private let groups = Locked<[NodePath: (group: Group, count: Int)]>([:])
+
+    func join(_ path: NodePath) -> Group {
+        groups.withLock { groups in
+            let (group, count) = groups[path] ?? (Group(), 0)
+            groups[path] = (group, count + 1)
+            return group
+        }
+    }
+
+    func leave(_ path: NodePath) {
+        groups.withLock { groups in
+            if let (group, count) = groups.removeValue(forKey: path), count > 1 { groups[path] = (group, count - 1) }
+        }
+    }
+}
+
+extension RunOnce {
+    var calls: RunOnceCalls { client.attachments.value(of: RunOnceCalls.self) { RunOnceCalls() } }
+}

@@ -1,0 +1,71 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+@Suite(.lightweight) struct ResultRemovalTests {
+    @Test func removesOnlyOldResultsThatNoCallerUses() async throws {
+        try await InterceptedEnsemble().with { client, _ in
+            #expect(try await client.removeRunOnceResults(under: "/keys", olderThan: .zero) == 0)
+            for name in (0..<100).map(String.init) + ["held", "has-data", "has-child", "foreign"] {
+                try await client.runOnce("/keys/\(name)").run { _ in }
+            }
+            try await client.runOnce("/keys/1").invalidate()
+            try await client.ensureExists("/keys/2/lock")
+            try await client.set("/keys/has-data", data: [1])
+            try await client.create("/keys/has-child/notes")
+            try await client.set("/keys/foreign/result", data: [1])
+            let lease = try await client.lock("/keys/held/lock").acquire()
+
+            #expect(try await client.removeRunOnceResults(under: "/keys", olderThan: .seconds(Int64.max)) == 0)
+            #expect(try await client.removeRunOnceResults(under: "/keys", olderThan: .seconds(3600)) == 0)
+            #expect(try await client.removeRunOnceResults(under: "/keys", olderThan: .zero) == 100)
+            let left = try await client.children("/keys").filter { $0 != "%removal" }
+            #expect(left.sorted() == ["foreign", "has-child", "has-data", "held"])
+            await lease.release()
+            await #expect(throws: LockError.self) {
+                try await client.removeRunOnceResults(under: "/keys", olderThan: .seconds(-1))
+            }
+        }
+    }
+
+    /// The second case recreates the result with its earlier version, after the first removal has lost its lock.
+    @Test(arguments: [false, true]) func delayedRemovalKeepsANewerResult(isRecreated: Bool) async throws {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { slow, interceptor in
+            try await ensemble.with { client, _ in
+                let once = try client.runOnce("/keys/a")
+                try await client.create("/keys")
+                try await once.run { _ in }
+                interceptor.setRule { $0.operations.contains(.delete(once.result, version: 0)) ? .pause : .forward }
+                let removal = Task { try await slow.removeRunOnceResults(under: "/keys", olderThan: .zero) }
+                try await waitUntil { !interceptor.held.isEmpty }
+                if isRecreated {
+                    try await client.delete("/keys/%removal/" + client.children("/keys/%removal")[0])
+                    #expect(try await client.removeRunOnceResults(under: "/keys", olderThan: .zero) == 1)
+                } else {
+                    try await once.invalidate()
+                }
+                _ = try await once.value { _ in [2] }
+                interceptor.resume()
+                #expect((try? await removal.value) == (isRecreated ? nil : 0))
+                try await slow.sync(.root)
+                #expect(try await once.current() == [2])
+            }
+        }
+    }
+
+    @Test func missingPermissionIsThrownAfterTheOtherResultsAreRemoved() async throws {
+        try await InterceptedEnsemble().with { client, _ in
+            for name in ["a", "b", "c"] { try await client.runOnce("/keys/\(name)").run { _ in } }
+            try await client.setACL([.readable], of: "/keys/b")
+            let error = await #expect(throws: LockError.self) {
+                try await client.removeRunOnceResults(under: "/keys", olderThan: .zero)
+            }
+            #expect(error?.session?.code == .notAuthorized)
+            #expect(try await client.children("/keys") == ["b"])
+        }
+    }
+}

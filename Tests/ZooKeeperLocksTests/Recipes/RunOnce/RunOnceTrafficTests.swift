@@ -1,0 +1,153 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+import _ZooKeeperMutex
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// Tests the recipe as an idempotency key and as a cache.
+@Suite(.lightweight) struct RunOnceTrafficTests {
+    typealias Version = ZooKeeperClient.BehaviorVersion
+    private struct Declined: Error {}
+
+    private let ensemble = InterceptedEnsemble()
+    private let requests = Recorder<Request>()
+
+    /// Runs `body` with a new client, whose requests are recorded.
+    private func with(_ version: Version = .v3, _ body: (RunOnce) async throws -> Void) async throws {
+        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version)) { client, interceptor in
+            interceptor.setRule { [requests] in
+                requests.append($0)
+                return .forward
+            }
+            try await body(client.runOnce("/once"))
+        }
+    }
+
+    enum Stop: CaseIterable { case cancellation, closingClient, expiredLease }
+
+    @Test(arguments: [Version.v2, .v3], Stop.allCases)
+    func resultThatIsReturnedAfterACancellationIsStored(version: Version, stop: Stop) async throws {
+        try await with(version) { once in
+            let started = Promise<Lease>()
+            let call = Task {
+                try await once.value { lease in
+                    started.resolve(lease)
+                    try? await Task.sleep(for: .seconds(600))
+                    return [1]
+                }
+            }
+            let lease = await started.value()
+            switch stop {
+            case .cancellation: call.cancel()
+            case .closingClient: await once.client.stopHoldersAndClose()
+            case .expiredLease: lease.holder.endEarly(.leaseExpired)
+            }
+            #expect((try? await call.value) == (version == .v3 ? [1] : nil))
+        }
+        try await with { #expect((try? await $0.current()) == (version == .v3 ? [1] : nil)) }
+    }
+
+    @Test func firstCallTakesFiveWritesAndLeavesOnlyItsResult() async throws {
+        try await with { once in
+            try await once.run { _ in }
+            let heartbeats = requests.all.count { if case .check = $0.operations.last { true } else { false } }
+            #expect(requests.all.count(where: \.isWrite) - heartbeats == 5)
+            let children = try await once.client.children(once.path)
+            #expect(children == ["result"])
+        }
+    }
+
+    @Test func failedCallsDoNotWatchTheMissingResult() async throws {
+        try await with { once in
+            await #expect(throws: Declined.self) {
+                try await once.run { _ in
+                    try? await once.run(timeout: .milliseconds(100)) { _ in Issue.record("the lock is held") }
+                    throw Declined()
+                }
+            }
+            #expect(!requests.all.contains { $0.watch != nil && $0.path == once.result })
+        }
+    }
+
+    @available(macOS 26, *)  // For `Task.immediate`.
+    @Test func readersShareTheNextReadAndSeeEarlierWrites() async throws {
+        try await ensemble.with { client, interceptor in
+            let (once, reads) = (try client.runOnce("/once"), Counter())
+            _ = try await once.value { _ in [1] }
+            interceptor.setRule { _ in .pause }
+            async let early = once.current()
+            try await waitUntil { interceptor.held.contains { $0.path == once.result } }
+            async let deletion: Void = client.delete(once.result)
+            try await waitUntil { interceptor.held.contains { $0.deletes(once.result) } }
+            let readers = (0..<50).map { _ in Task.immediate { try await once.current() } }
+            readers[0].cancel()
+            await expect(.cancelled) { _ = try await readers[0].value }
+            interceptor.resume { request in
+                if request.path == once.result { reads.add() }
+                return .forward
+            }
+            let first = try await (early, deletion).0
+            for reader in readers.dropFirst() { #expect(try await reader.value == nil) }
+            #expect(first == [1] && reads.value == 1)
+        }
+    }
+
+    @Test func concurrentInvalidationsTakeAtMostSixRequestsEach() async throws {
+        try await with { once in
+            try await once.run { _ in }
+            try await withThrowingDiscardingTaskGroup { group in
+                for _ in 0..<200 { group.addTask { try await once.invalidate() } }
+            }
+            let result = try await once.current()
+            #expect(result == nil && requests.all.count { $0.path == once.result } <= 6 * 200)
+        }
+    }
+
+    @Test(arguments: [Version.v2, .v3]) func supersededResultServesOnlyTheCallsBeforeItsInvalidation(waiter: Version)
+        async throws
+    {
+        try await with { once in
+            try await with(waiter) { other in
+                var waiters: [Task<[UInt8], any Error>] = []
+                let own = try await once.value { _ in
+                    try #require(waiters.isEmpty)
+                    for number in 2...3 {
+                        if number == 3 { try await other.invalidate() }
+                        waiters.append(Task.detached { try await other.value { _ in [UInt8(number)] } })
+                        try await waitForChildren(of: once.lock, count: number)
+                    }
+                    return [1]
+                }
+                let results = try await own + waiters[0].value + waiters[1].value
+                #expect(results == (waiter == .v3 ? [1, 1, 3] : [1, 2, 2]))
+            }
+        }
+    }
+
+    @Test func queuedCallsOfAClientShareOneRebuildUnderConstantInvalidation() async throws {
+        try await with { once in
+            let (held, rebuilds) = (try await once.lock.acquire(), Counter())
+            try await withThrowingDiscardingTaskGroup { group in
+                for _ in 0..<20 {
+                    group.addTask { try await once.run { _ in if rebuilds.add() < 30 { try await once.invalidate() } } }
+                }
+                try await waitForChildren(of: once.lock, count: 21)
+                await held.release()
+            }
+            let stored = try await once.current()
+            #expect(rebuilds.value == 1 && stored == nil)
+        }
+    }
+
+    @Test(arguments: [Version.v2, .v3]) func undecodableResultIsExplainedAndKept(version: Version) async throws {
+        try await with(version) { once in
+            _ = try await once.value(as: String.self) { _ in "receipt" }
+            let error = try await #require(throws: (any Error).self) { try await once.value(as: Int.self) { _ in 1 } }
+            let isExplained = LockError.Category(error) == .misconfigured && "\(error)".contains("/once")
+            #expect(version == .v3 ? isExplained : error is DecodingError)
+            #expect(try await once.value(as: String.self) { _ in "again" } == "receipt")
+        }
+    }
+}
