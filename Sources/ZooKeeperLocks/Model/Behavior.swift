@@ -132,6 +132,11 @@ struct Behavior {
     /// Whether a result that cannot be decoded gives a `LockError` instead of a `DecodingError`.
     var explainsUndecodableResults: Bool { includesV3 }
 
+    // MARK: Batch claims
+
+    /// Whether an item that cannot be the name of a znode is escaped instead of rejected.
+    var escapesItems: Bool { includesV3 }
+
     // MARK: Nesting
 
     /// Whether a `Task { }` that the body of a read-write lock started waits for that lock like any other caller.

@@ -31,7 +31,7 @@ import ZooKeeperTestKit
                 { try await lock.withLock { _ in try await lock.withLock(timeout: .seconds(1)) { _ in } } },
                 { try await lock.withLock { $0 }.checkHeld() },
                 { try await client.semaphore("/permits", permits: 1).withPermits(2) { _ in } },
-                { try await client.batchClaim("/rows").withBatch(of: ["a/b"], upTo: 1) { _ in } },
+                { try await client.batchClaim("/rows").withBatch(of: [""], upTo: 1) { _ in } },
             ]
             for (index, mistake) in mistakes.enumerated() {
                 let error = await #expect(throws: LockError.self) { try await mistake() }

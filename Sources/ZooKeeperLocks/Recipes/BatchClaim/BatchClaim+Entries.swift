@@ -25,14 +25,15 @@ extension BatchClaim {
     ///
     /// - Throws: `ZooKeeperError` with the code `notAuthorized`, or one of the errors common to all requests.
     public func entries() async throws(ZooKeeperError) -> [Entry] {
-        var names: [String]
-        do throws(ZooKeeperError) {
-            names = try await client.children(ClaimPaths.records(path))
-        } catch {
-            guard error.code == .noNode else { throw error }
-            return []
+        var names: [ItemName] = []
+        for form in ItemName.Form.allCases {
+            do throws(ZooKeeperError) {
+                names += form.items(named: try await client.children(form.records(path)))
+            } catch {
+                guard error.code == .noNode else { throw error }
+            }
         }
-        names.sort()
+        names.sort { $0.id < $1.id }
         var entries: [Entry] = []
         var remaining = names[...]
         while !remaining.isEmpty {
@@ -50,11 +51,14 @@ extension BatchClaim {
     /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if `item` is not a valid name,
     ///   or one of the errors common to all requests.
     public func entry(for item: ClaimedItem.ID) async throws(ZooKeeperError) -> Entry? {
-        try validate(item)
+        try await readEntry(validated(item))
+    }
+
+    private func readEntry(_ item: ItemName) async throws(ZooKeeperError) -> Entry? {
         do throws(ZooKeeperError) {
-            let (data, stat) = try await client.get(ClaimPaths.records(path).appending(unchecked: item))
+            let (data, stat) = try await client.get(item.record(under: path))
             return Entry(
-                id: item, owner: Owner(data), isHeld: stat.numChildren > 0, attempt: Int(stat.version),
+                id: item.id, owner: Owner(data), isHeld: stat.numChildren > 0, attempt: Int(stat.version),
                 fencingToken: FencingToken(rawValue: stat.mzxid), since: stat.mtime)
         } catch {
             guard error.code == .noNode else { throw error }
@@ -72,8 +76,7 @@ extension BatchClaim {
     ///   or its record contains another application's data, or one of the errors common to all requests.
     @discardableResult
     public func forget(_ item: ClaimedItem.ID) async throws(ZooKeeperError) -> Bool {
-        try validate(item)
-        let record = ClaimPaths.records(path).appending(unchecked: item)
+        let record = try validated(item).record(under: path)
         do throws(ZooKeeperError) {
             try await client.delete(record, version: try await version(of: record))
             return true
@@ -104,8 +107,9 @@ extension BatchClaim {
         }
     }
 
-    private func validate(_ item: String) throws(ZooKeeperError) {
-        guard let problem = Self.validationError(item) else { return }
+    private func validated(_ item: String) throws(ZooKeeperError) -> ItemName {
+        let name = ItemName(item)
+        guard let problem = name.validationError(in: self) else { return name }
         throw ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: problem)
     }
 
@@ -116,12 +120,12 @@ extension BatchClaim {
         var entry: Result<Entry?, ZooKeeperError>
     }
 
-    private func results(_ names: ArraySlice<String>) async -> [ReadResult] {
+    private func results(_ names: ArraySlice<ItemName>) async -> [ReadResult] {
         await withTaskGroup(of: ReadResult.self) { group in
             for (index, name) in names.enumerated() {
                 group.addTask {
                     do throws(ZooKeeperError) {
-                        return ReadResult(index: index, entry: .success(try await entry(for: name)))
+                        return ReadResult(index: index, entry: .success(try await readEntry(name)))
                     } catch {
                         return ReadResult(index: index, entry: .failure(error))
                     }

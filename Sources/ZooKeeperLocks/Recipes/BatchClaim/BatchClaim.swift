@@ -13,6 +13,8 @@ public import ZooKeeper
 /// }
 /// ```
 ///
+/// <doc:BatchClaims> shows how to continue after an item fails.
+///
 /// A claim never waits for other workers, and skips any item that is already held. Claiming free items takes about one
 /// round trip, because the requests are pipelined. No more requests are in flight than the number of items still
 /// needed.
@@ -69,7 +71,8 @@ public struct BatchClaim: Sendable {
     public let options: Options
     let metrics: LockMetrics?
 
-    /// The maximum length of an item's name, in UTF-8 bytes.
+    /// The maximum length, in UTF-8 bytes, of an item's name that is stored without escaping. Before the behaviour
+    /// version `.v3`, longer names are rejected.
     public static let maximumItemLength = 512
 
     /// Creates a batch claim at `path`.
@@ -80,7 +83,8 @@ public struct BatchClaim: Sendable {
             label: options.label, payload: options.payload, acl: options.acl, maximumHold: options.maximumHold,
             metricsName: options.metricsName
         )
-        .validate(for: path, reservedNameLength: ClaimPaths.maximumSuffixLength, operation: "batch claim")
+        .validate(
+            for: path, reservedNameLength: Self.maximumItemLength + ClaimPaths.reservedLength, operation: "batch claim")
         self.path = path
         self.client = client
         self.options = options
@@ -104,8 +108,9 @@ public struct BatchClaim: Sendable {
     /// restarted in a new session, its attempt in the expired session may also be counted.
     ///
     /// - Parameters:
-    ///   - items: Any number of distinct item names. Each must be a valid znode name without a slash, of at most
-    ///     ``maximumItemLength`` bytes.
+    ///   - items: Any number of distinct item names. Since the behaviour version `.v3`, a name is any string of 1 to
+    ///     ``KeyedLock/maximumKeyLength`` bytes. In earlier versions, it must be a valid znode name without a slash, of
+    ///     at most ``maximumItemLength`` bytes.
     ///   - count: The maximum number of items to claim. Must not be negative.
     ///   - timeout: The maximum total time for the call, or `nil` to use the client's request timeout. Since the
     ///     behaviour version `.v2`, zero allows as much time as a `tryAcquire()` call has, and so does `nil` during
@@ -119,6 +124,7 @@ public struct BatchClaim: Sendable {
     public func claim(
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
+        let items = items.map(ItemName.init)
         if let error = validationError(items, count) { throw .session(error) }
         let hasTimeout = timeout != nil
         let timeout = try client.behavior.claimTimeout(timeout, on: path)
@@ -133,7 +139,7 @@ public struct BatchClaim: Sendable {
     }
 
     private func claim(
-        _ items: [String], upTo count: Int, by deadline: ContinuousClock.Instant, _ origin: (file: String, line: Int)
+        _ items: [ItemName], upTo count: Int, by deadline: ContinuousClock.Instant, _ origin: (file: String, line: Int)
     ) async throws(LockError) -> ClaimedBatch {
         // Other workers may hold most of the items, so at first reserve room only for the first requests.
         var reserved = min(count, items.count, ClaimRound.maximumInFlight)
@@ -160,7 +166,7 @@ public struct BatchClaim: Sendable {
     /// - Parameter reserved: The number of items to reserve room for.
     /// - Returns: A batch whose lease is confirmed and being renewed. On failure, no items remain claimed.
     @concurrent private func claim(
-        _ items: [String], upTo count: Int, reserving reserved: Int, in session: Session,
+        _ items: [ItemName], upTo count: Int, reserving reserved: Int, in session: Session,
         by deadline: ContinuousClock.Instant,
         _ origin: (file: String, line: Int)
     ) async -> Result<ClaimedBatch, RequestFailure> {
@@ -188,7 +194,7 @@ public struct BatchClaim: Sendable {
             let claimed = obtained.map {
                 ClaimedBatch.Claimed(
                     ClaimedItem(
-                        id: items[$0.index], fencingToken: FencingToken(rawValue: $0.zxid), attempt: $0.attempt,
+                        id: items[$0.index].id, fencingToken: FencingToken(rawValue: $0.zxid), attempt: $0.attempt,
                         previousOwner: $0.previous), $0.paths)
             }
             let batch = ClaimedBatch(self, claimed, session, file: origin.file, line: origin.line)
@@ -244,7 +250,7 @@ public struct BatchClaim: Sendable {
 
     // MARK: Validation
 
-    private func validationError(_ items: [String], _ count: Int) -> ZooKeeperError? {
+    private func validationError(_ items: [ItemName], _ count: Int) -> ZooKeeperError? {
         func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: detail)
         }
@@ -254,27 +260,13 @@ public struct BatchClaim: Sendable {
         }
         var seen: Set<NodePath> = []
         for (index, item) in items.enumerated() {
-            if let problem = Self.validationError(item) { return invalidArgument("item \(index): \(problem)") }
+            if let problem = item.validationError(in: self) { return invalidArgument("item \(index): \(problem)") }
             // Compare names by their bytes, as the server does.
-            if !seen.insert(NodePath(unchecked: item)).inserted {
-                return invalidArgument("item \(index) is a duplicate: '\(item)'")
+            if !seen.insert(NodePath(unchecked: item.id)).inserted {
+                return invalidArgument("item \(index) is a duplicate: '\(item.id.sanitized)'")
             }
         }
         return nil
-    }
-
-    static func validationError(_ item: String) -> String? {
-        guard !item.isEmpty else { return "the name is empty" }
-        guard item.utf8.count <= maximumItemLength else {
-            return "the name is \(item.utf8.count) bytes, which exceeds the limit of \(maximumItemLength) bytes"
-        }
-        guard !item.utf8.contains(UInt8(ascii: "/")) else { return "the name must not contain a slash: '\(item)'" }
-        do throws(ZooKeeperError) {
-            _ = try NodePath("/items/" + item)
-            return nil
-        } catch {
-            return error.detail
-        }
     }
 }
 

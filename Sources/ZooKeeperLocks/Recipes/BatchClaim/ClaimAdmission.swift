@@ -15,13 +15,14 @@ final class ClaimAdmission: AdmissionWaiter {
     /// Set unless no items were requested.
     let reservation = Promise<Reservation>()
 
-    init(_ recipe: BatchClaim, _ items: [String], count: Int, in session: Session, timeout: AdmissionDemand.Timeout) {
+    init(_ recipe: BatchClaim, _ items: [ItemName], count: Int, in session: Session, timeout: AdmissionDemand.Timeout) {
         let bodies = RunningBody.enclosing
         isForHolder = ShutdownExemption(for: [recipe.path], on: recipe.client, in: bodies).fromClient
-        let (total, longest) = items.reduce((0, 0)) { ($0.0 + $1.utf8.count, max($0.1, $1.utf8.count)) }
+        let (total, longest) = items.reduce((0, 0)) { ($0.0 + $1.node.utf8.count, max($0.1, $1.node.utf8.count)) }
+        let form: ItemName.Form = items.contains { $0.form == .escaped } ? .escaped : .plain
         let parents =
-            session.ephemeralSize(of: ClaimPaths.claims(recipe.path))
-            + session.ephemeralSize(of: ClaimPaths.records(recipe.path))
+            session.ephemeralSize(of: form.claims(recipe.path))
+            + session.ephemeralSize(of: form.records(recipe.path))
         // The item's name appears in both paths, which also contain three more slashes.
         let bytes = count * (parents + 3 + Self.markerLength) + 2 * min(total, count * longest)
         guard count > 0 else {

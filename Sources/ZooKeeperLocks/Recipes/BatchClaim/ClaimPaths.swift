@@ -18,17 +18,14 @@ struct ClaimPaths: Hashable, Sendable {
     var marker: NodePath
 
     /// Creates the paths for `item`. The name of the marker znode must be unique to this claim.
-    init(_ path: NodePath, item: String, marker: String) {
-        claim = Self.claims(path).appending(unchecked: item)
-        record = Self.records(path).appending(unchecked: item)
+    init(_ path: NodePath, item: ItemName, marker: String) {
+        claim = item.form.claims(path).appending(unchecked: item.node)
+        record = item.record(under: path)
         self.marker = record.appending(unchecked: marker)
     }
 
-    static func claims(_ path: NodePath) -> NodePath { path.appending(unchecked: "claims") }
-    static func records(_ path: NodePath) -> NodePath { path.appending(unchecked: "attempts") }
-
-    /// The maximum number of bytes that this recipe appends to its path.
-    static let maximumSuffixLength = BatchClaim.maximumItemLength + 64
+    /// The maximum number of bytes that this recipe appends to its path, apart from an item's name.
+    static let reservedLength = 64
 }
 
 extension ClaimPaths {

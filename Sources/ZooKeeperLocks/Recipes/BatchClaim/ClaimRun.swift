@@ -25,7 +25,7 @@ final class ClaimRun: RequestOwner {
 
     private let recipe: BatchClaim
     private let session: Session
-    private let items: [String]
+    private let items: [ItemName]
     private let deadline: ContinuousClock.Instant
     /// The room that the caller has reserved for the items' znodes.
     private let ticket: AdmissionDriver.Queue.Ticket?
@@ -38,7 +38,8 @@ final class ClaimRun: RequestOwner {
     private let outcome = Promise<Outcome>()
 
     init(
-        _ recipe: BatchClaim, _ items: [String], wanted: Int, in session: Session, by deadline: ContinuousClock.Instant,
+        _ recipe: BatchClaim, _ items: [ItemName], wanted: Int, in session: Session,
+        by deadline: ContinuousClock.Instant,
         ticket: AdmissionDriver.Queue.Ticket?
     ) {
         self.recipe = recipe
@@ -47,7 +48,7 @@ final class ClaimRun: RequestOwner {
         self.deadline = deadline
         self.ticket = ticket
         record = Owner.current(label: recipe.currentLabel, payload: recipe.options.payload).data
-        core = Locked(Core(round: ClaimRound(items, wanted: wanted)))
+        core = Locked(Core(round: ClaimRound(items.map(\.id), wanted: wanted)))
     }
 
     var hasEnded: Bool { core.withLock { $0.isFinished } }
@@ -83,7 +84,7 @@ final class ClaimRun: RequestOwner {
             }
             switch step {
             case .claim(let index): send(.first, index)
-            case .list: list()
+            case .list: list(ItemName.Form.allCases.filter { form in items.contains { $0.form == form } })
             case nil:
                 if let obtained { outcome.resolve(.success(obtained.sorted { $0.index < $1.index })) }
                 return
@@ -91,13 +92,16 @@ final class ClaimRun: RequestOwner {
         }
     }
 
-    private func list() {
-        session.submit(.children(ClaimPaths.claims(recipe.path), watch: nil), deadline: deadline, owner: self) {
+    /// Adds the claimed items of each form to `held`, and then continues the round.
+    private func list(_ forms: [ItemName.Form], held: [String] = []) {
+        guard let form = forms.last else {
+            core.withLock { $0.round.recordListing(held) }
+            return advance()
+        }
+        session.submit(.children(form.claims(recipe.path), watch: nil), deadline: deadline, owner: self) {
             [self] result in
-            var names: [String]?
-            if case .success(.children(let found, _)) = result { names = found }
-            core.withLock { [names] in $0.round.recordListing(names) }
-            advance()
+            guard case .success(.children(let names, _)) = result else { return list(forms.dropLast(), held: held) }
+            list(forms.dropLast(), held: held + (form == .plain ? names : form.items(named: names).map(\.id)))
         }
     }
 
@@ -122,11 +126,11 @@ final class ClaimRun: RequestOwner {
     }
 
     private func createParents(_ index: Int) {
-        let (path, acl) = (recipe.path, recipe.options.acl)
-        session.ensureExists(ClaimPaths.claims(path), data: [], acl: acl, from: path, deadline: deadline) {
+        let (path, acl, form) = (recipe.path, recipe.options.acl, items[index].form)
+        session.ensureExists(form.claims(path), data: [], acl: acl, from: path, deadline: deadline) {
             [self] result in
             if case .failure(let failure) = result { return handle(.failed(failure), index) }
-            session.ensureExists(ClaimPaths.records(path), data: [], acl: acl, from: path, deadline: deadline) {
+            session.ensureExists(form.records(path), data: [], acl: acl, from: path, deadline: deadline) {
                 [self] result in
                 if case .failure(let failure) = result { return handle(.failed(failure), index) }
                 handle(.done, index)

@@ -144,7 +144,7 @@ public final class ClaimedBatch: Sendable {
             throw .session(
                 ZooKeeperError(
                     .invalidArgument, operation: "batch claim", path: path,
-                    detail: "'\(item)' is not in this batch"))
+                    detail: "'\(item.sanitized)' is not in this batch"))
         }
         return index
     }

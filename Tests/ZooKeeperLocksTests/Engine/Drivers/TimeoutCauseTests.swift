@@ -136,7 +136,7 @@ import _ZooKeeperMutex
                 #expect(client.behavior.responseLimit <= .milliseconds(100))
             }
             let mistake = await #expect(throws: LockError.self) {
-                try await client.batchClaim("/rows").claim(["a/b"], upTo: 1)
+                try await client.batchClaim("/rows").claim([""], upTo: 1)
             }
             #expect(mistake?.category == .invalidUse)
             // No call has a request pending, which would fill the queues when the servers are back.

@@ -80,8 +80,8 @@ import ZooKeeperTestKit
             let jobs = try client.batchClaim("/jobs")
             #expect(try await jobs.claim([], upTo: 5).isEmpty)
             #expect(try await jobs.claim(["a"], upTo: 0).isEmpty)
-            let long = String(repeating: "x", count: BatchClaim.maximumItemLength + 1)
-            for items in [["a", ""], ["a/b"], ["."], [".."], ["a", "b", "a"], [long], ["a\u{0}b"], ["\u{1F600}"]] {
+            let long = String(repeating: "x", count: KeyedLock.maximumKeyLength + 1)
+            for items in [["a", ""], ["a", "b", "a"], [long]] {
                 let error = await #expect(throws: LockError.self) { try await jobs.claim(items, upTo: 1) }
                 #expect(error?.session?.code == .invalidArgument, "\(items): \(error as Any)")
                 #expect(error?.session?.detail.isEmpty == false)
