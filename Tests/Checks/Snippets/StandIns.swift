@@ -38,6 +38,8 @@ struct Prices {
 struct Table {
     func isUnfinished(_ row: String) async throws -> Bool { standIn() }
     func finish(_ row: String, token: FencingToken) async throws {}
+    func recordFailure(_ row: String, _ error: any Error, token: FencingToken) async throws -> Int { standIn() }
+    func abandon(_ row: String, token: FencingToken) async throws {}
 }
 
 struct Router {

@@ -9,7 +9,7 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
         discussion: """
             One worker is killed and one is suspended for longer than its session timeout. The others take over their rows.
 
-            Exit status: 0 if every row was processed exactly once; otherwise 1.
+            Exit status: 0 if every row except --bad-row was processed exactly once; otherwise 1.
             """,
         subcommands: [WorkerCommand.self]
     )
@@ -22,6 +22,9 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
     @Option(help: "The number of worker processes. Each is slower than the previous one.")
     var workers = 4
 
+    @Option(help: "A row that always fails, to show how the workers abandon it.")
+    var badRow: Int?
+
     @Flag(help: "Let the workers take any unfinished row, to show why claims are needed.")
     var withoutClaims = false
 
@@ -31,6 +34,9 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
     func validate() throws {
         guard (1...1_000_000).contains(rows) else {
             throw ValidationError("--rows \(rows): must be between 1 and 1000000")
+        }
+        if let badRow, !(1...rows).contains(badRow) {
+            throw ValidationError("--bad-row \(badRow): must be between 1 and \(rows)")
         }
         guard (3...32).contains(workers) else {
             throw ValidationError("--workers \(workers): must be between 3 and 32")
@@ -45,7 +51,7 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
                 let table = Table(database: try environment.openDatabase())
                 try await table.prepare(rows: rows)
                 let assignments = (1...workers).map {
-                    WorkerAssignment(environment: environment, number: $0, usesClaims: usesClaims)
+                    WorkerAssignment(environment: environment, number: $0, usesClaims: usesClaims, badRow: badRow)
                 }
                 return try await ProcessPool.with(WorkerCommand.name, assignments) {
                     (processes, _: AsyncStream<ProcessPool.Output<Int>>) in
@@ -54,7 +60,7 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
             }
         }
         report.emit(verdict)
-        if !verdict.passed { throw ExitCode(1) }
+        if !verdict.passed(badRow: badRow) { throw ExitCode(1) }
     }
 
     /// Monitors progress until every row is done. Along the way, it kills the second worker and temporarily suspends

@@ -6,6 +6,8 @@ import ZooKeeperLocks
 /// The table of rows to process. Each row stores its current worker and fencing token, and rejects writes from earlier
 /// workers.
 struct Table: Sendable {
+    private static let maximumFailures = 3
+
     let database: DatabasePool
 
     func prepare(rows: Int) async throws {
@@ -15,7 +17,8 @@ struct Table: Sendable {
                     DROP TABLE IF EXISTS work;
                     DROP TABLE IF EXISTS result;
                     CREATE TABLE work (
-                        id INTEGER PRIMARY KEY, isDone INTEGER NOT NULL DEFAULT 0, worker INTEGER, token INTEGER NOT NULL DEFAULT 0);
+                        id INTEGER PRIMARY KEY, isDone INTEGER NOT NULL DEFAULT 0, worker INTEGER, token INTEGER NOT NULL DEFAULT 0,
+                        failures INTEGER NOT NULL DEFAULT 0, error TEXT);
                     CREATE INDEX unfinishedWork ON work (isDone, id);
                     CREATE TABLE result (work INTEGER NOT NULL, worker INTEGER NOT NULL);
                     CREATE TABLE IF NOT EXISTS lateResult (worker INTEGER NOT NULL);
@@ -62,6 +65,20 @@ struct Table: Sendable {
         }
     }
 
+    /// Counts a row's failure, and returns whether the row is now abandoned. `ClaimedItem.attempt` cannot replace this
+    /// count, because it also rises for the rows that a crashed worker never started.
+    func recordFailure(_ row: Int, _ error: any Error, token: FencingToken?) async throws -> Bool {
+        try await database.write { database in
+            try database.execute(
+                sql: """
+                    UPDATE work SET failures = failures + 1, error = ?, isDone = (failures + 1 >= ?)
+                    WHERE id = ? AND isDone = 0 AND token = coalesce(?, token)
+                    """,
+                arguments: ["\(error)", Self.maximumFailures, row, token?.rawValue])
+            return try Bool.fetchOne(database, sql: "SELECT isDone FROM work WHERE id = ?", arguments: [row]) ?? false
+        }
+    }
+
     func doneCount() async throws -> Int {
         try await database.read { try Int.fetchOne($0, sql: "SELECT count(*) FROM work WHERE isDone = 1") ?? 0 }
     }
@@ -73,9 +90,11 @@ struct Table: Sendable {
             let repeated = try Int.fetchOne(
                 database, sql: "SELECT count(*) FROM (SELECT work FROM result GROUP BY work HAVING count(*) > 1)")
             let refused = try Int.fetchOne(database, sql: "SELECT count(*) FROM lateResult")
+            let abandoned = try Int.fetchAll(
+                database, sql: "SELECT id FROM work WHERE failures >= ?", arguments: [Self.maximumFailures])
             return Verdict(
                 rows: rows, byWorker: counts.map { .init(worker: $0[0], rows: $0[1]) }, doneTwice: repeated ?? 0,
-                refused: refused ?? 0, seconds: (seconds * 10).rounded() / 10)
+                refused: refused ?? 0, abandoned: abandoned, seconds: (seconds * 10).rounded() / 10)
         }
     }
 }
@@ -93,12 +112,17 @@ struct Verdict: Report.Event {
     /// The number of rows that were processed more than once.
     var doneTwice: Int
     var refused: Int
+    var abandoned: [Int]
     var seconds: Double
 
-    var passed: Bool { doneTwice == 0 && byWorker.map(\.rows).reduce(0, +) == rows }
+    func passed(badRow: Int?) -> Bool {
+        doneTwice == 0 && abandoned.allSatisfy { $0 == badRow }
+            && byWorker.map(\.rows).reduce(0, +) + abandoned.count == rows
+    }
 
     var description: String {
         byWorker.map { "worker \($0.worker) processed \($0.rows) rows\n" }.joined()
+            + abandoned.map { "row \($0) was abandoned\n" }.joined()
             + "\(rows) rows in \(seconds) s, \(doneTwice) of them more than once; \(refused) late results were rejected by fencing"
     }
 }

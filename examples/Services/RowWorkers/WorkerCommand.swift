@@ -9,6 +9,8 @@ struct WorkerAssignment: Assignment {
     /// The worker number, starting at 1.
     var number: Int
     var usesClaims: Bool
+    /// A row whose processing always fails.
+    var badRow: Int?
 }
 
 /// Runs a worker in a child process. It processes rows until it is terminated.
@@ -39,6 +41,8 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
 }
 
 private struct Worker {
+    struct BadRow: Error {}
+
     var assignment: WorkerAssignment
     var table: Table
     var claims: BatchClaim
@@ -65,12 +69,15 @@ private struct Worker {
 
     private func take(_ rows: [Int]) async throws -> Int {
         guard assignment.usesClaims else {
-            return try await run(Dictionary(uniqueKeysWithValues: rows.prefix(batch).map { ($0, nil) })) { _ in }
+            return try await run(Dictionary(uniqueKeysWithValues: rows.prefix(batch).map { ($0, nil) })) { _, _ in }
         }
         do {
-            return try await claims.withBatch(of: rows.map(String.init), upTo: batch) { batch in
+            // Without shuffling, all workers would compete for the first rows.
+            return try await claims.withBatch(of: rows.shuffled().map(String.init), upTo: batch) { batch in
                 let tokens = batch.items.map { (Int($0.id) ?? 0, Optional($0.fencingToken)) }
-                return try await run(Dictionary(uniqueKeysWithValues: tokens)) { row in await batch.release("\(row)") }
+                return try await run(Dictionary(uniqueKeysWithValues: tokens)) { row, isDone in
+                    await batch.release("\(row)", cleanly: isDone)
+                }
             }
         } catch {
             switch (error as? LockError)?.category {
@@ -81,12 +88,19 @@ private struct Worker {
         }
     }
 
-    private func run(_ tokens: [Int: FencingToken?], onDone: (Int) async -> Void) async throws -> Int {
+    private func run(_ tokens: [Int: FencingToken?], release: (Int, _ isDone: Bool) async -> Void) async throws -> Int {
         let rows = try await table.assign(tokens, worker: assignment.number)
         for row in rows {
-            try await Task.sleep(for: pace)
-            try await table.finish(row, worker: assignment.number, token: tokens[row] ?? nil)
-            await onDone(row)
+            let token = tokens[row] ?? nil
+            do {
+                try await Task.sleep(for: pace)
+                if row == assignment.badRow { throw BadRow() }
+                try await table.finish(row, worker: assignment.number, token: token)
+                await release(row, true)
+            } catch let error where !Task.isCancelled {
+                let isAbandoned = try await table.recordFailure(row, error, token: token)
+                await release(row, isAbandoned)
+            }
         }
         return rows.count
     }

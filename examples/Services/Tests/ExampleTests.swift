@@ -56,9 +56,10 @@ import Testing
 
     @Test(arguments: [false, true]) func rowsAreProcessedOnceOnlyWithClaims(withoutClaims: Bool) async throws {
         let rows = try await Example("row-workers").run(
-            ["--rows", "1000"] + (withoutClaims ? ["--without-claims"] : []))
+            ["--rows", "1000"] + (withoutClaims ? ["--without-claims"] : ["--bad-row", "3"]))
         #expect(rows.status == .exited(withoutClaims ? 1 : 0))
         #expect((rows.number("doneTwice") == 0) == !withoutClaims)
+        #expect(rows.events.last?["abandoned"] as? [Int] == (withoutClaims ? [] : [3]))
     }
 
     @Test func watchingPredecessorAvoidsHerdEffect() async throws {

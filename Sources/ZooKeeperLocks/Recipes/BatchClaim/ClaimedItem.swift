@@ -6,7 +6,7 @@ public struct ClaimedItem: Hashable, Sendable, Identifiable {
     /// every write for the item.
     public var fencingToken: FencingToken
     /// The attempt number. It starts at 1, increases with each owner that does not release the item cleanly, and resets
-    /// after a clean release.
+    /// after a clean release. It also counts owners that never started the item, so it is not a count of failures.
     public var attempt: Int
     /// The previous owner, if it did not release the item cleanly. This is `nil` on the first attempt, or if that owner
     /// is unknown.
