@@ -104,6 +104,7 @@ struct RollingUpdateTests {
             "results", Step("once", "a", prints: "a"), Step("once", "b", prints: "a"),
             Step("invalidate", prints: "done"),
             Step("once", "c", prints: "c"), Step("once", "d", prints: "c")),
+        Scenario("superseded", Step("supersede", "a", prints: "done"), Step("once", "b", prints: "b")),
     ]
 
     @Test(

@@ -78,7 +78,7 @@ import ZooKeeperTestKit
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [false, true])
     func nestedBatchIsReleasedInTheBackground(isClaiming: Bool) async throws {
         let (began, mayClaim) = (Promise<Void>(), Promise<Void>())
-        try await expectPromptEnd(leaving: ClaimPaths.claims(NodePath("/rows"))) { client in
+        try await expectPromptEnd(leaving: ItemName.Form.plain.claims(NodePath("/rows"))) { client in
             try await client.batchClaim("/rows").withBatch(of: ["1"], upTo: 1) { _ in
                 began.resolve(())
                 _ = await mayClaim.valueUnlessCancelled()

@@ -4,7 +4,7 @@ import _ZooKeeperMutex
 /// The extra steps for a queue that is rarely used twice; see ``QueueConfiguration/isSingleUse``.
 ///
 /// Its paths are containers, which the servers may delete whenever they are empty. The machine therefore already handles
-/// every outcome of these steps, and a crash leaves nothing behind.
+/// every outcome of these steps.
 extension QueueDriver {
     /// Creates the paths without waiting for the responses, unless another contender of the session is doing that.
     func createSingleUsePaths(_ entry: Entry) {

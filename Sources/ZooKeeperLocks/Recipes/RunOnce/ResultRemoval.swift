@@ -5,19 +5,29 @@ extension ZooKeeperClient {
     /// invalidated at least `age` ago by the servers' clock. A later call for such a path computes its result again.
     ///
     /// The method skips a path while a caller holds or awaits its lock, and any path that has other data or children. It
-    /// sends only a few requests at a time. Concurrent calls wait for a lock named `%removal` under `parent`.
+    /// lists `parent` once, and then sends only a few requests at a time. Concurrent calls wait for a lock named
+    /// `%removal` under `parent`, which has an open ACL.
     ///
-    /// - Returns: The number of results whose removal the servers have confirmed.
+    /// - Returns: The number of results whose removal the servers have confirmed. After a lost connection or a busy
+    ///   server, some results can remain until the next call.
     /// - Throws: The errors of ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, or `CancellationError` at a
     ///   graceful shutdown. A missing permission for one path is thrown after the other results have been removed.
     @discardableResult
     public func removeRunOnceResults(under parent: String, olderThan age: Duration) async throws -> Int {
         try await ResultRemoval(client: self, parent: NodePath(parent)).run(age: age)
     }
+
+    /// Calls `removeRunOnceResults(under:olderThan:)` with the parent given as a `NodePath`.
+    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
+    public func removeRunOnceResults(under parent: NodePath, olderThan age: Duration) async throws -> Int {
+        try await ResultRemoval(client: self, parent: parent).run(age: age)
+    }
 }
 
 /// One call of `removeRunOnceResults`.
 struct ResultRemoval: Sendable {
+    private typealias Deletion = [Transaction.Operation]
+
     private struct Candidate: Sendable {
         var path: NodePath
         /// An estimate of the bytes that its read and its deletion take.
@@ -80,9 +90,7 @@ struct ResultRemoval: Sendable {
     }
 
     /// Returns the operations that remove a result. They fail if it changes, or if its lock has a contender.
-    private func deletions(for path: NodePath, writtenBy cutoff: Int64) async throws(ZooKeeperError) -> [Transaction
-        .Operation]?
-    {
+    private func deletions(for path: NodePath, writtenBy cutoff: Int64) async throws(ZooKeeperError) -> Deletion? {
         let result = path.appending(unchecked: RunOnce.resultName)
         guard let (data, stat) = try await client.getIfExists(result), stat.mtime <= cutoff, RunOnceRecord(data) != nil,
             let folder = try await client.exists(path), folder.dataLength == 0, folder.numChildren <= 2
@@ -94,7 +102,7 @@ struct ResultRemoval: Sendable {
     }
 
     /// Removes several results in one transaction, leaving out those that make it fail.
-    private func commit(_ deletions: [[Transaction.Operation]], _ lease: Lease) async throws -> Int {
+    private func commit(_ deletions: [Deletion], _ lease: Lease) async throws -> Int {
         var deletions = deletions
         while !deletions.isEmpty {
             try lease.checkHeld()
@@ -105,7 +113,10 @@ struct ResultRemoval: Sendable {
                 return deletions.count
             } catch {
                 // A repeated transaction could delete a recreated result, so leave these to the next call.
-                if error.isRetriable { return 0 }
+                if error.isRetriable {
+                    await error.pauseIfBusy()
+                    return 0
+                }
                 guard let failed = error.failedOperation else { throw LockError.session(error) }
                 let owners = deletions.indices.flatMap { repeatElement($0, count: deletions[$0].count) }
                 guard owners.indices.contains(failed) else { throw lease.recordDeletedNode() }

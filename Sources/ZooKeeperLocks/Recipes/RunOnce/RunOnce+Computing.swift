@@ -100,9 +100,13 @@ extension RunOnce {
         var losses = 0
         while true {
             let begin = ContinuousClock.now
-            if begin >= limit ?? begin || lease.currentLoss() == .sessionExpired { try lease.checkHeld() }
+            let deadline = limit.flatMap { begin < $0 && lease.currentLoss() != .sessionExpired ? $0 : nil }
+            if deadline == nil { try lease.checkHeld() }
             do throws(ZooKeeperError) {
-                recordTimestamp(of: try await client.commit(transaction), sentAt: begin)
+                let results = try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
+                    try await client.commit(transaction)
+                }
+                recordTimestamp(of: results, sentAt: begin)
                 return true
             } catch {
                 switch (error.code, error.failedOperation) {
@@ -111,7 +115,8 @@ extension RunOnce {
                     throw lease.recordDeletedNode()
                 case (.nodeExists, _), (.badVersion, _), (.noNode, _):
                     // An earlier attempt may have stored this result even though its response was lost.
-                    let found = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
+                    let retry = deadline.flatMap { lease.isHeld ? nil : RetryDeadline.until($0) } ?? .whileHeld(lease)
+                    let found = try await retrying(retry) { () async throws(ZooKeeperError) in
                         try await readResult()
                     }
                     if case .value(let bytes) = kind, found.record?.kind == .invalidated,

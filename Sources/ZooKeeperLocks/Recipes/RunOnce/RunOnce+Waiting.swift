@@ -76,10 +76,9 @@ extension RunOnce {
     /// Watches the result without downloading it. A missing one is watched through its parent, because the server would
     /// keep a watch on a znode that is never created.
     private func watchResult(since zxid: Int64) async throws(ZooKeeperError) -> (hasChanged: Bool, Watch) {
-        guard zxid != RunOnceSnapshot.missing.zxid else {
-            let (names, watch) = try await client.childrenAndWatch(path)
-            return (names.contains(Self.resultName), watch)
-        }
+        let (names, parentWatch) = try await client.childrenAndWatch(path)
+        guard names.contains(Self.resultName) else { return (false, parentWatch) }
+        guard zxid != RunOnceSnapshot.missing.zxid else { return (true, parentWatch) }
         let (stat, watch) = try await client.existsAndWatch(result)
         return (stat?.mzxid != zxid, watch)
     }

@@ -11,8 +11,8 @@ public import ZooKeeper
 /// ```
 ///
 /// The computing process holds a ``DistributedLock`` under the path, and the computation is cancelled if its lease is
-/// lost. The transaction that stores the result also checks the lease, so a process that keeps computing after it has
-/// lost the lock cannot publish a stale result. If the computing process is killed, only the next process in the queue
+/// lost. The transaction that stores the result also checks the holder's znode, so a process cannot publish a stale
+/// result once the lock has passed on. If the computing process is killed, only the next process in the queue
 /// takes over. All waiters receive the result together, as soon as it is stored.
 ///
 /// A result is limited to ``maximumLength`` bytes. Store larger data elsewhere, and use its location as the result.
@@ -125,7 +125,7 @@ public struct RunOnce: Sendable {
     /// `compute` runs on the caller's actor, in its own task, which is cancelled if the lease is lost. If `compute` requests
     /// the same result, that call throws ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
     ///
-    /// With the behaviour version `.v3`, whatever `compute` returns is stored, even after a cancellation, so it must throw
+    /// With the behaviour version `.v3`, a result is stored even after a cancellation, so `compute` must throw
     /// if it stops early. It runs at most once in each call. Earlier versions discard the result of a cancelled
     /// computation, and repeat one during which the result was invalidated.
     ///

@@ -33,6 +33,8 @@ struct OneShotCommand {
         case once
         /// Invalidates the stored result so that the next caller recomputes it.
         case invalidate
+        /// Computes the text as the result, but invalidates it during that computation.
+        case supersede
         /// Runs a `SharedJob`. The text is its failing remainder.
         case job
     }
@@ -124,6 +126,16 @@ struct OneShotCommand {
         case .invalidate:
             try await client.runOnce(path).invalidate()
             await report("done")
+        case .supersede:
+            let once = try client.runOnce(path)
+            var isRepeat = false
+            _ = try? await once.value { _ in
+                if isRepeat { throw CancellationError() }
+                isRepeat = true
+                try await once.invalidate()
+                return Array(text.utf8)
+            }
+            await report(isRepeat ? "done" : "not computed")
         case .job:
             #if !WITHOUT_SCHEDULED_JOBS
             let instance = Task { try await SharedJob(path: path, failingRemainder: Int(text) ?? 0).run(client) }

@@ -49,6 +49,18 @@ import _ZooKeeperMutex
         try await with { #expect((try? await $0.current()) == (version == .v3 ? [1] : nil)) }
     }
 
+    @Test func resultIsReturnedAlthoughTheLeaseAndTheResponseAreLost() async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: .v3)) { client in
+            let result = try await client.runOnce("/once").value { lease in
+                try await ensemble.dropNextReply(of: client)
+                lease.holder.endEarly(.leaseExpired)
+                return [1]
+            }
+            #expect(result == [1])
+        }
+    }
+
     @Test func firstCallTakesFiveWritesAndLeavesOnlyItsResult() async throws {
         try await with { once in
             try await once.run { _ in }
