@@ -123,6 +123,9 @@ struct Behavior {
 
     // MARK: Run once
 
+    /// Whether further calls stay in the client while one of them waits in the queue.
+    var queuesOneWaiterForAResult: Bool { includesV3 }
+
     /// Whether a result is stored even if its caller was cancelled or its lease has just ended.
     var recordsFinishedWork: Bool { includesV3 }
 

@@ -16,11 +16,10 @@ extension RunOnce {
     private static let maximumDescriptionLength = 4096
 
     func run(
-        _ compute: (Lease) async throws -> [UInt8], _ evaluator: RunOnceEvaluator, _ lease: Lease,
-        in group: RunOnceCalls.Group, calledAt callTime: ContinuousClock.Instant
+        _ compute: (Lease) async throws -> [UInt8], _ call: Call, _ lease: Lease
     ) async throws -> [UInt8] {
-        // Frequent invalidations can overwrite a result before its waiters have read it.
-        if let latest = group.latest.withLock({ $0 }), callTime < latest.start { return latest.bytes }
+        if let bytes = call.localResult { return bytes }
+        let evaluator = call.evaluator
         while true {
             // The previous holder may already have stored a result.
             let snapshot = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
@@ -46,7 +45,7 @@ extension RunOnce {
                 throw error
             }
             let isStored = try await store(bytes, replacing: snapshot, lease)
-            if evaluator.acceptsSuperseded { group.latest.withLock { $0 = (bytes, start) } }
+            if evaluator.acceptsSuperseded { call.group.latest.withLock { $0 = (bytes, start) } }
             if isStored || evaluator.acceptsSuperseded { return bytes }
         }
     }

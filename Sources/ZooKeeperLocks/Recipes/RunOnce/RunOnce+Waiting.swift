@@ -14,12 +14,13 @@ extension RunOnce {
     }
 
     func waitForResultOrLock(
-        _ evaluator: RunOnceEvaluator, contention: Promise<Void>, within timeout: Duration?, file: String, line: Int
+        _ call: Call, within timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> WaitOutcome {
         // The lock is requested in a child task, which cannot detect that the caller is the holder.
         if timeout == nil, !Task.isCancelled {
             try WaitPlan.checkForSelfDeadlock(lock.queue, holding: Nesting(of: client))
         }
+        let contention = call.group.contention
         let onPosition: @Sendable (QueuePosition) -> Void = { if $0.ahead > 0 { contention.resolve(()) } }
         let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {
@@ -36,7 +37,7 @@ extension RunOnce {
             group.addTask {
                 // A call that gets the lock immediately needs no watch.
                 guard timeout != .zero, await contention.valueUnlessCancelled() != nil else { return .result(nil) }
-                return .result(try? await waitForResult(evaluator))
+                return .result(try? await waitForResult(call))
             }
             var role: Result<WaitOutcome, LockError>?
             for await event in group {
@@ -54,32 +55,30 @@ extension RunOnce {
         return try role.get()
     }
 
-    /// Waits for a new result or a shared failure.
-    private func waitForResult(_ evaluator: RunOnceEvaluator) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision
-    {
-        var cursor = ChangeCursor()
-        var seen = evaluator.baseline
-        let outcome = try await cursor.next(&seen) { seen async throws(ZooKeeperError) in
-            while true {
-                let (hasChanged, watch) = try await watchResult(since: seen)
-                guard hasChanged else { return (RunOnceEvaluator.Decision?.none, watch) }
-                let snapshot = try await readResult()
-                seen = snapshot.zxid
-                let decision = evaluator.decision(for: snapshot, isExpired: true)
-                if decision != .compute { return (decision, watch) }
+    /// Waits for a new result or a shared failure. Returns `nil` if the task is cancelled.
+    private func waitForResult(_ call: Call) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision? {
+        var (cursor, call) = (ChangeCursor(), call)
+        return try await cursor.next(&call) { call async throws(ZooKeeperError) in
+            let (snapshot, watch) = try await calls.resultWatches.perform("watch", on: result, with: client) {
+                () async throws(ZooKeeperError) in
+                try await watchResult()
             }
+            let decision = call.evaluator.decision(for: snapshot, isExpired: true)
+            return (decision == .compute ? call.localResult.map { .value($0) } : decision, watch)
         }
-        guard let outcome else { throw ZooKeeperError(.cancelled, operation: "get", path: result) }
-        return outcome
     }
 
-    /// Watches the result without downloading it. A missing one is watched through its parent, because the server would
-    /// keep a watch on a znode that is never created.
-    private func watchResult(since zxid: Int64) async throws(ZooKeeperError) -> (hasChanged: Bool, Watch) {
-        let (names, parentWatch) = try await client.childrenAndWatch(path)
-        guard names.contains(Self.resultName) else { return (false, parentWatch) }
-        guard zxid != RunOnceSnapshot.missing.zxid else { return (true, parentWatch) }
-        let (stat, watch) = try await client.existsAndWatch(result)
-        return (stat?.mzxid != zxid, watch)
+    /// Watches a missing result through its parent, because the server would keep a watch on a znode that is never created.
+    private func watchResult() async throws(ZooKeeperError) -> (RunOnceSnapshot, Watch) {
+        while true {
+            do throws(ZooKeeperError) {
+                let (data, stat, watch) = try await client.getAndWatch(result)
+                return (RunOnceSnapshot(data, stat), watch)
+            } catch {
+                guard error.code == .noNode else { throw error }
+            }
+            let (names, watch) = try await client.childrenAndWatch(path)
+            if !names.contains(Self.resultName) { return (.missing, watch) }
+        }
     }
 }

@@ -172,12 +172,11 @@ public struct RunOnce: Sendable {
         let begin = ContinuousClock.now
         let (evaluator, decision) = try await checkResult(within: timeout)
         if let value = try value(of: decision) { return value }
-        let group = calls.join(path)
+        let call = Call(evaluator: evaluator, group: calls.join(path), start: begin)
         defer { calls.leave(path) }
         while true {
             switch try await waitForResultOrLock(
-                evaluator, contention: group.contention, within: timeout?.remaining(since: begin), file: file,
-                line: line)
+                call, within: timeout?.remaining(since: begin), file: file, line: line)
             {
             case .resolved(let decision):
                 if let value = try value(of: decision) { return value }
@@ -186,7 +185,7 @@ public struct RunOnce: Sendable {
                 do {
                     return try await lease.run(
                         { lease in
-                            let bytes = try await run(compute, evaluator, lease, in: group, calledAt: begin)
+                            let bytes = try await run(compute, call, lease)
                             result = bytes
                             return bytes
                         }, isolation: isolation)

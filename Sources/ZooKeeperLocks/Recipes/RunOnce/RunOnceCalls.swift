@@ -12,6 +12,7 @@ final class RunOnceCalls: Sendable {
     }
 
     let resultReads = SharedRequests<RunOnceSnapshot>()
+    let resultWatches = SharedRequests<(RunOnceSnapshot, Watch)>()
     let clockReads = SharedRequests<Void>()
     private let groups = Locked<[NodePath: (group: Group, count: Int)]>([:])
 
@@ -31,5 +32,16 @@ final class RunOnceCalls: Sendable {
 }
 
 extension RunOnce {
+    /// A call that has found no valid result.
+    struct Call: Sendable {
+        var evaluator: RunOnceEvaluator
+        var group: RunOnceCalls.Group
+        var start: ContinuousClock.Instant
+
+        /// The result of a computation that began in this client after the call. Frequent invalidations can overwrite the
+        /// stored copy before its waiters have read it.
+        var localResult: [UInt8]? { group.latest.withLock { $0 }.flatMap { start < $0.start ? $0.bytes : nil } }
+    }
+
     var calls: RunOnceCalls { client.attachments.value(of: RunOnceCalls.self) { RunOnceCalls() } }
 }

@@ -25,6 +25,11 @@ import _ZooKeeperMutex
         }
     }
 
+    private func waitForLockCalls(_ count: Int, of once: RunOnce) async throws {
+        let admission = try #require(once.client.currentSession).services.admission
+        try await waitUntil { admission.state.withLock { $0.queue.calls.count } == count }
+    }
+
     enum Stop: CaseIterable { case cancellation, closingClient, expiredLease }
 
     @Test(arguments: [Version.v2, .v3], Stop.allCases)
@@ -79,7 +84,8 @@ import _ZooKeeperMutex
                     throw Declined()
                 }
             }
-            #expect(!requests.all.contains { $0.watch != nil && $0.path == once.result })
+            // Only `exists` sets a watch on a missing znode.
+            #expect(!requests.all.contains { if case .exists(once.result, _?) = $0 { true } else { false } })
         }
     }
 
@@ -128,8 +134,9 @@ import _ZooKeeperMutex
                     for number in 2...3 {
                         if number == 3 { try await other.invalidate() }
                         waiters.append(Task.detached { try await other.value { _ in [UInt8(number)] } })
-                        try await waitForChildren(of: once.lock, count: number)
+                        try await waitForLockCalls(number - 1, of: other)
                     }
+                    try await waitForChildren(of: once.lock, count: waiter == .v3 ? 2 : 3)
                     return [1]
                 }
                 let results = try await own + waiters[0].value + waiters[1].value
@@ -145,7 +152,9 @@ import _ZooKeeperMutex
                 for _ in 0..<20 {
                     group.addTask { try await once.run { _ in if rebuilds.add() < 30 { try await once.invalidate() } } }
                 }
-                try await waitForChildren(of: once.lock, count: 21)
+                try await waitForLockCalls(21, of: once)
+                try await waitForChildren(of: once.lock, count: 2)
+                #expect(once.client.currentSession?.services.queuedCallCount == 19)
                 await held.release()
             }
             let stored = try await once.current()

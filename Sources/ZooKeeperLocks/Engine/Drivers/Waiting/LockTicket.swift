@@ -120,6 +120,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
             parentHash: lockQueue.parentHash, waits: !plan.onlyIfAvailable,
             goesFirst: lockQueue.configuration.recipe.isLongRunning,
             avoidsLongQueue: plan.limit != nil && client.behavior.avoidsLongQueues && lockQueue.policy.claim != .read,
+            sharesResult: lockQueue.configuration.recipe == .runOnce && client.behavior.queuesOneWaiterForAResult,
             bytes: 0, timeout: plan.limit, caller: plan.caller)
         let (count, nameLength) = (queues?.paths.count ?? 1, ContenderName.maximumLength(for: lockQueue.policy.claim))
         for queue in 0..<count {

@@ -32,6 +32,8 @@ struct AdmissionDemand: Sendable {
     var goesFirst = false
     /// Whether the call stays in the client while its queue is long, although no call has expired yet.
     var avoidsLongQueue = false
+    /// Whether the call usually ends with another holder's result, so that one waiter in the queue is enough.
+    var sharesResult = false
     /// The hash of each queue's path. A collision only makes two locks share their lines.
     var locks = InlineBag<Int>()
     /// The total size of the call's ephemeral znodes; see `Session.ephemeralSize(of:)`.

@@ -38,7 +38,7 @@ extension AdmissionQueue {
         let lacksWatches =
             conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
             && 3 * waitingBytes >= Session.watchBudget / 16
-        if lacksWatches || waitingBytes >= limit / 2 || passes(call) { return true }
+        if lacksWatches || call.demand.sharesResult || waitingBytes >= limit / 2 || passes(call) { return true }
         if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.exclusive + lock.blocked > 0 {
             return true
         }
