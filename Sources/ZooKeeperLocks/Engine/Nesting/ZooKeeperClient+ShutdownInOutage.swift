@@ -1,4 +1,5 @@
 import ZooKeeper
+import _ZooKeeperMutex
 
 extension ZooKeeperClient {
     /// Runs the requests that a call sends outside a queue. A graceful shutdown lets them finish while the servers respond,
@@ -22,19 +23,23 @@ extension ZooKeeperClient {
         }
         let timer = scheduleCheck()
         defer { TimerThread.shared.cancel(timer) }
-        let result = await withTaskGroup(of: Result<Value, LockError>.self) { group in
-            group.addTask {
-                defer { hasEnded.resolve(()) }
-                do throws(LockError) { return .success(try await requests()) } catch { return .failure(error) }
-            }
+        // A task retains its own result for a moment, which would delay the release of a batch that the caller drops.
+        let outcome = Locked<Result<Value, LockError>?>(nil)
+        let perform: @Sendable () async -> Void = {
+            let result = await Result(awaiting: requests)
+            outcome.withLock { $0 = result }
+            hasEnded.resolve(())
+        }
+        await withDiscardingTaskGroup { group in
+            group.addTask { await perform() }
             await ServiceShutdown.observe {
                 await hasEnded.value()
             } onShutdown: {
                 serviceShutdown.resolve(())
             }
             group.cancelAll()
-            return await group.next() ?? .failure(.cancelled(path))
         }
+        let result = outcome.withLock { $0.take() } ?? .failure(.cancelled(path))
         guard case .failure(.cancelled) = result, !Task.isCancelled else { return try result.get() }
         throw .session(RequestFailure.shuttingDown.error(operation: operation, path: path))
     }
