@@ -1,7 +1,9 @@
 import TestSupport
 import Testing
 import ZooKeeper
-import ZooKeeperLocks
+import _ZooKeeperMutex
+
+@testable import ZooKeeperLocks
 
 /// Tests `RunOnce` against a real server.
 struct RunOnceServerTests {
@@ -38,7 +40,11 @@ struct RunOnceServerTests {
                     for _ in 0..<200 {
                         group.addTask {
                             let result = try await once.value { _ in
-                                try await waitForChildren(of: NodePath("/cache/lock"), client, count: 200)
+                                // Most calls wait in the client, where no event reports them.
+                                let admission = try #require(client.currentSession).services.admission
+                                while admission.state.withLock({ $0.queue.calls.count }) < 200 {
+                                    try await Task.sleep(for: .milliseconds(2))
+                                }
                                 published.append(.now)
                                 return [1]
                             }
