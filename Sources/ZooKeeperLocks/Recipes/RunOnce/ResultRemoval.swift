@@ -5,8 +5,9 @@ extension ZooKeeperClient {
     /// invalidated at least `age` ago by the servers' clock. A later call for such a path computes its result again.
     ///
     /// The method skips a path while a caller holds or awaits its lock, and any path that has other data or children. It
-    /// lists `parent` once, and then sends only a few requests at a time. Concurrent calls wait for a lock named
-    /// `%removal` under `parent`, which has an open ACL.
+    /// also removes the old paths of calls that never joined their queue. It lists `parent` in one response, which the
+    /// SwiftNIO transport limits to 64 MiB, and then sends only a few requests at a time. Concurrent calls wait for a
+    /// lock named `%removal` under `parent`, which has an open ACL.
     ///
     /// - Returns: The number of results whose removal the servers have confirmed. After a lost connection or a busy
     ///   server, some results can remain until the next call.
@@ -26,7 +27,10 @@ extension ZooKeeperClient {
 
 /// One call of `removeRunOnceResults`.
 struct ResultRemoval: Sendable {
-    private typealias Deletion = [Transaction.Operation]
+    private struct Deletion: Sendable {
+        var operations: [(path: NodePath, version: Int32?)]
+        var hasResult: Bool
+    }
 
     private struct Candidate: Sendable {
         var path: NodePath
@@ -73,7 +77,8 @@ struct ResultRemoval: Sendable {
     private func remove(_ names: ArraySlice<String>, writtenBy cutoff: Int64, _ lease: Lease) async throws -> Int {
         let paths = names.map { parent.appending(unchecked: $0) }
         var old = try await inspect(paths, lease) { path async throws(ZooKeeperError) -> Candidate? in
-            let stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
+            var stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
+            if stat == nil { stat = try await unusedLock(under: path) }
             guard let stat, stat.mtime <= cutoff else { return nil }
             return Candidate(path: path, size: Int(stat.dataLength) + 8 * path.string.utf8.count)
         }[...]
@@ -89,16 +94,27 @@ struct ResultRemoval: Sendable {
         return count
     }
 
-    /// Returns the operations that remove a result. They fail if it changes, or if its lock has a contender.
+    /// Returns the lock's path if it has never had a contender, in which case the servers do not delete it.
+    private func unusedLock(under path: NodePath) async throws(ZooKeeperError) -> Stat? {
+        try await client.exists(path.appending(unchecked: RunOnce.lockName)).flatMap { $0.cversion == 0 ? $0 : nil }
+    }
+
+    /// Returns the operations that remove a path. They fail if its result changes, or if its lock has a contender.
     private func deletions(for path: NodePath, writtenBy cutoff: Int64) async throws(ZooKeeperError) -> Deletion? {
         let result = path.appending(unchecked: RunOnce.resultName)
-        guard let (data, stat) = try await client.getIfExists(result), stat.mtime <= cutoff, RunOnceRecord(data) != nil,
-            let folder = try await client.exists(path), folder.dataLength == 0, folder.numChildren <= 2
-        else { return nil }
-        let lock = Transaction.Operation.delete(path.appending(unchecked: RunOnce.lockName), version: nil)
-        return (folder.numChildren == 2 ? [lock] : []) + [
-            .delete(result, version: stat.version), .delete(path, version: folder.version),
-        ]
+        var deletion = Deletion(operations: [], hasResult: false)
+        if let (data, stat) = try await client.getIfExists(result) {
+            guard stat.mtime <= cutoff, RunOnceRecord(data) != nil else { return nil }
+            deletion = Deletion(operations: [(result, stat.version)], hasResult: true)
+        }
+        guard let folder = try await client.exists(path), folder.dataLength == 0 else { return nil }
+        switch Int(folder.numChildren) - deletion.operations.count {
+        case 0: break
+        case 1: deletion.operations.append((path.appending(unchecked: RunOnce.lockName), nil))
+        default: return nil
+        }
+        deletion.operations.append((path, folder.version))
+        return deletion
     }
 
     /// Removes several results in one transaction, leaving out those that make it fail.
@@ -107,10 +123,10 @@ struct ResultRemoval: Sendable {
         while !deletions.isEmpty {
             try lease.checkHeld()
             var transaction = Transaction()
-            for case .delete(let path, let version) in deletions.joined() { transaction.delete(path, version: version) }
+            for (path, version) in deletions.flatMap(\.operations) { transaction.delete(path, version: version) }
             do throws(ZooKeeperError) {
                 _ = try await client.commit(lease.guard(transaction))
-                return deletions.count
+                return deletions.count(where: \.hasResult)
             } catch {
                 // A repeated transaction could delete a recreated result, so leave these to the next call.
                 if error.isRetriable {
@@ -118,10 +134,15 @@ struct ResultRemoval: Sendable {
                     return 0
                 }
                 guard let failed = error.failedOperation else { throw LockError.session(error) }
-                let owners = deletions.indices.flatMap { repeatElement($0, count: deletions[$0].count) }
+                let owners = deletions.indices.flatMap { repeatElement($0, count: deletions[$0].operations.count) }
                 guard owners.indices.contains(failed) else { throw lease.recordDeletedNode() }
-                if error.code == .notAuthorized { firstDenial.resolve(.session(error)) }
                 deletions.remove(at: owners[failed])
+                guard error.code == .notAuthorized else { continue }
+                firstDenial.resolve(.session(error))
+                // The others probably have the same ACL, and would each cause the rest to be sent again.
+                var count = 0
+                for deletion in deletions { count += try await commit([deletion], lease) }
+                return count
             }
         }
         return 0

@@ -22,6 +22,11 @@ extension RunOnce {
         }
         let contention = call.group.contention
         let onPosition: @Sendable (QueuePosition) -> Void = { if $0.ahead > 0 { contention.resolve(()) } }
+        // A call that waits for room in its session has no position.
+        let timer = TimerThread.shared.schedule(at: .now + min(timeout ?? .seconds(2), .seconds(2)) / 2) {
+            contention.resolve(())
+        }
+        defer { TimerThread.shared.cancel(timer) }
         let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {
                 do throws(LockError) {
@@ -57,14 +62,16 @@ extension RunOnce {
 
     /// Waits for a new result or a shared failure. Returns `nil` if the task is cancelled.
     private func waitForResult(_ call: Call) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision? {
-        var (cursor, call) = (ChangeCursor(), call)
-        return try await cursor.next(&call) { call async throws(ZooKeeperError) in
+        var (cursor, fired) = (ChangeCursor(), Watch?.none)
+        return try await cursor.next(&fired) { fired async throws(ZooKeeperError) in
+            // A change usually ends the wait, and the server would keep another watch until the result is removed.
+            if let fired, let decision = call.decision(for: try await readResult()) { return (decision, fired) }
             let (snapshot, watch) = try await calls.resultWatches.perform("watch", on: result, with: client) {
                 () async throws(ZooKeeperError) in
                 try await watchResult()
             }
-            let decision = call.evaluator.decision(for: snapshot, isExpired: true)
-            return (decision == .compute ? call.localResult.map { .value($0) } : decision, watch)
+            fired = watch
+            return (call.decision(for: snapshot), watch)
         }
     }
 

@@ -41,6 +41,12 @@ extension RunOnce {
         /// The result of a computation that began in this client after the call. Frequent invalidations can overwrite the
         /// stored copy before its waiters have read it.
         var localResult: [UInt8]? { group.latest.withLock { $0 }.flatMap { start < $0.start ? $0.bytes : nil } }
+
+        /// Returns the outcome that ends the call's wait, if there is one.
+        func decision(for snapshot: RunOnceSnapshot) -> RunOnceEvaluator.Decision? {
+            let decision = evaluator.decision(for: snapshot, isExpired: true)
+            return decision == .compute ? localResult.map { .value($0) } : decision
+        }
     }
 
     var calls: RunOnceCalls { client.attachments.value(of: RunOnceCalls.self) { RunOnceCalls() } }

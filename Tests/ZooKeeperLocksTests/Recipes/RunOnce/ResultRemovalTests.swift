@@ -68,4 +68,37 @@ import ZooKeeperTestKit
             #expect(try await client.children("/keys") == ["b"])
         }
     }
+
+    /// The servers never delete a container that has had no child.
+    @Test func pathsOfACallThatNeverJoinedTheQueueAreRemoved() async throws {
+        try await InterceptedEnsemble().with { client, _ in
+            for path in ["abandoned/lock", "has-child/lock", "has-child/notes", "empty"] {
+                try await client.ensureExists("/keys/\(path)")
+            }
+            let lease = try await client.lock("/keys/held/lock").acquire()
+            try await client.removeRunOnceResults(under: "/keys", olderThan: .seconds(3600))
+            #expect(try await client.exists("/keys/abandoned/lock") != nil)
+            #expect(try await client.removeRunOnceResults(under: "/keys", olderThan: .zero) == 0)
+            #expect(try await client.children("/keys").filter { $0 != "%removal" } == ["empty", "has-child", "held"])
+            await lease.release()
+        }
+    }
+
+    @Test func deniedResultsAreNotResentWithEachOther() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            for number in 0..<30 {
+                try await client.runOnce("/keys/\(number)").run { _ in }
+                try await client.setACL([.readable], of: "/keys/\(number)")
+            }
+            let (result, attempts) = (try NodePath("/keys/0/result"), Recorder<Transaction.Operation>())
+            interceptor.setRule {
+                for operation in $0.operations { attempts.append(operation) }
+                return .forward
+            }
+            await #expect(throws: LockError.self) {
+                try await client.removeRunOnceResults(under: "/keys", olderThan: .zero)
+            }
+            #expect(attempts.all.contains(.delete(result, version: 0)) && attempts.all.count < 30 * 8)
+        }
+    }
 }

@@ -171,4 +171,43 @@ import _ZooKeeperMutex
             #expect(try await once.value(as: String.self) { _ in "again" } == "receipt")
         }
     }
+
+    @Test(arguments: [false, true]) func waiterLeavesNoWatchOnTheOutcome(fails: Bool) async throws {
+        try await with { waiter in
+            try await ensemble.with { client, _ in
+                var (call, earlier) = (Task<Void, any Error>?.none, 0)
+                try? await client.runOnce("/once", options: .init(failure: .share)).run { _ in
+                    call = Task.detached { try await waiter.run { _ in Issue.record("the outcome is stored") } }
+                    try await waitUntil {
+                        requests.all.contains { if case .children(waiter.path, _?) = $0 { true } else { false } }
+                    }
+                    try await waiter.client.sync(.root)
+                    earlier = requests.all.count
+                    if fails { throw Declined() }
+                }
+                let outcome: Void? = try? await call?.value
+                #expect((outcome == nil) == fails)
+                let later = requests.all.dropFirst(earlier)
+                #expect(!later.contains { if case .get(waiter.result, _?) = $0 { true } else { false } })
+            }
+        }
+    }
+
+    @Test func callThatWaitsForRoomReceivesTheResult() async throws {
+        var configuration = InterceptedEnsemble.patient
+        configuration.maximumEphemeralBytes = 4000
+        try await ensemble.with(configuration) { full, _ in
+            let admission = try #require(full.currentSession).services
+            try await full.create("/" + String(repeating: "x", count: 3980), mode: .ephemeral)
+            try await with { once in
+                var call: Task<[UInt8], any Error>?
+                _ = try await once.value { _ in
+                    call = Task.detached { try await full.runOnce("/once").value(timeout: .seconds(30)) { _ in [2] } }
+                    try await waitUntil { admission.queuedCallCount == 1 }
+                    return [1]
+                }
+                #expect(try await call?.value == [1])
+            }
+        }
+    }
 }
