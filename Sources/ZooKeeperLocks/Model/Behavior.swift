@@ -126,7 +126,7 @@ struct Behavior {
     /// Whether further calls stay in the client while one of them waits in the queue.
     var queuesOneWaiterForAResult: Bool { includesV3 }
 
-    /// Whether a result is stored even if its caller was cancelled or its lease has just ended.
+    /// Whether finished work is recorded even if its caller was cancelled or its lease has just ended.
     var recordsFinishedWork: Bool { includesV3 }
 
     /// Whether a call accepts a result that was invalidated after the call began.

@@ -9,7 +9,7 @@ extension BatchClaim {
     ///
     /// When the body finishes, this method releases any remaining items. If `body` returns normally, the items that it
     /// still holds are released as finished. Any other unreleased item is recorded as unfinished, which its next owner
-    /// can see in ``ClaimedItem/attempt`` and ``ClaimedItem/previousOwner``.
+    /// can see in ``ClaimedItem/attempt`` and ``ClaimedItem/previousOwner``. A body that stops early must therefore throw.
     ///
     /// - Throws: Any error thrown by ``claim(_:upTo:timeout:file:line:)`` or by `body`. If the batch is lost, throws
     ///   ``LockError/lost(_:_:token:)`` for one of the lost items. With the behaviour version `.v1`, an error of

@@ -173,8 +173,8 @@ public final class ClaimedBatch: Sendable {
     /// - Parameters:
     ///   - item: The name of the item. A name that is not in the batch is ignored.
     ///   - cleanly: Whether the work on the item is finished. If `false`, the item is recorded as unfinished, and its
-    ///     next claim counts as a further attempt. An item that was lost before its release is always recorded as
-    ///     unfinished.
+    ///     next claim counts as a further attempt. An item that was lost before its release is recorded as
+    ///     unfinished, unless the behaviour version is `.v3` and the only reason is that the client is closing.
     public func release(_ item: ClaimedItem.ID, cleanly: Bool = true) async {
         guard let index = indices[NodePath(unchecked: item)] else { return }
         await release([index]) { _, isLost in cleanly && !isLost }
@@ -222,11 +222,14 @@ public final class ClaimedBatch: Sendable {
     /// Marks the items as released and returns the removals to start. Items that were already released are skipped.
     private func startRelease(_ indices: [Int], _ isClean: CleanReleaseCheck) -> [ClaimRemoval] {
         let loss = lossByNow()
+        // A closing client keeps its claims while it waits for their owners to stop.
+        let isClosing = loss == .clientClosed && recipe.client.behavior.recordsFinishedWork
         let (removals, monitoredNodes, holdsNothing, holdHasEnded) = core.withLock { core in
             var removals: [ClaimRemoval] = []
             var monitoredNodes: [Session.MonitoredNodeID] = []
             for index in indices where core.itemStates[index] != .released {
-                let isLost = core.itemStates[index] != .held || loss != nil
+                let state = core.itemStates[index]
+                let isLost = isClosing ? state != .lost(.clientClosed) : state != .held || loss != nil
                 core.itemStates[index] = .released
                 if let monitoredNode = core.heartbeatNodes.removeValue(forKey: index) {
                     monitoredNodes.append(monitoredNode)

@@ -34,13 +34,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func earlierVersionListsEscapedItemsButRejectsThem() async throws {
+    @Test func earlierVersionOmitsAndRejectsEscapedItems() async throws {
         try await ensemble.with(configuration) { client in
             try await client.batchClaim("/jobs").claim(["a/b"], upTo: 1).release(cleanly: false)
         }
         try await ensemble.with(configuration.with(behavior: .v2)) { client in
             let jobs = try client.batchClaim("/jobs")
-            #expect(try await jobs.entries().map(\.id) == ["a/b"])
+            #expect(try await jobs.entries() == [])
             for item in ["a/b", ".", "..", "a\u{0}b", "\u{1F600}", String(repeating: "x", count: 513)] {
                 let error = await #expect(throws: LockError.self) { try await jobs.claim([item], upTo: 1) }
                 #expect(error?.session?.code == .invalidArgument)

@@ -16,7 +16,10 @@ import ZooKeeperTestKit
 
         init(interruptions: Int) { self.interruptions = interruptions }
 
-        func isUnfinished(_ row: String) throws -> Bool { unfinished.contains(row) }
+        func isUnfinished(_ row: String) throws -> Bool {
+            if row == "undecodable" { throw Failure() }
+            return unfinished.contains(row)
+        }
 
         func finish(_ row: String, token: FencingToken) throws {
             if interruptions > 0 {
@@ -46,11 +49,14 @@ import ZooKeeperTestKit
     private func process(_ unfinishedRows: [String], _ jobs: BatchClaim, _ table: Table) async throws {
         try await jobs.withBatch(of: unfinishedRows.shuffled(), upTo: 50) { batch in
             for item in batch.items {
-                guard try await table.isUnfinished(item.id) else { continue }
-                try batch.checkHeld(item.id)
                 do {
-                    try await table.finish(item.id, token: item.fencingToken)
+                    if try await table.isUnfinished(item.id) {
+                        try batch.checkHeld(item.id)
+                        try await table.finish(item.id, token: item.fencingToken)
+                    }
                     await batch.release(item.id)
+                } catch LockError.lost {
+                    continue  // The item stays unfinished.
                 } catch let error where !Task.isCancelled {
                     let failures = try await table.recordFailure(item.id, error, token: item.fencingToken)
                     if failures >= 3 { try await table.abandon(item.id, token: item.fencingToken) }
@@ -97,5 +103,33 @@ import ZooKeeperTestKit
         }
         let unfinished = try await ensemble.with { try await $0.batchClaim("/jobs").entries().map(\.id) }
         #expect(unfinished == (stopsEarly ? ["b"] : []))
+    }
+
+    @Test func rowThatCannotBeReadIsAbandoned() async throws {
+        try await ensemble.with(configuration) { client in
+            let (jobs, table) = (try client.batchClaim("/jobs"), Table(interruptions: 0))
+            for _ in 0..<3 { try await process(["undecodable", "5"], jobs, table) }
+            #expect(await table.abandoned == ["undecodable"])
+            #expect(await !table.unfinished.contains("5"))
+        }
+    }
+
+    @Test(arguments: [ZooKeeperClient.BehaviorVersion.v2, .v3])
+    func itemReleasedWhileTheClientClosesIsFinished(version: ZooKeeperClient.BehaviorVersion) async throws {
+        let started = Recorder<Bool>()
+        let worker = try await ensemble.with(configuration.with(behavior: version)) { client in
+            let worker = Task {
+                try await client.batchClaim("/jobs").withBatch(of: ["a", "b"], upTo: 2) { batch in
+                    started.append(true)
+                    try? await Task.sleep(for: .seconds(600))
+                    await batch.release("a")
+                }
+            }
+            try await waitUntil { !started.all.isEmpty }
+            return worker
+        }
+        await #expect(throws: LockError.self) { try await worker.value }
+        let unfinished = try await ensemble.with { try await $0.batchClaim("/jobs").entries().map(\.id) }
+        #expect(unfinished == (version == .v3 ? ["b"] : ["a", "b"]))
     }
 }
