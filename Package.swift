@@ -116,6 +116,7 @@ let package = Package(
                 ]
                     + defaultTransports)),
     ],
+    // Every platform declares the same dependencies, so that a `Package.resolved` from one is valid on the others.
     dependencies: [
         .package(url: "https://github.com/apple/swift-log", from: "1.11.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.8.0"),
@@ -129,6 +130,9 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-certificates", from: "1.21.0"),
         .package(url: "https://github.com/apple/swift-crypto", "3.12.3"..<"5.0.0"),
         .package(url: "https://github.com/apple/swift-asn1", from: "1.4.0"),
+        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
+        // Starts the TestKit's servers and the demo's worker processes.
+        .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.0", traits: []),
         // Provides `swift package generate-documentation`. No target uses it, so dependent packages do not fetch it.
         .package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.4.0"),
     ],
@@ -201,11 +205,6 @@ if !isPortable {
         .executable(name: "zklock", targets: ["zklock"]),
         .executable(name: "fair-queue", targets: ["fair-queue"]),
         .executable(name: "leader-election", targets: ["leader-election"]),
-    ]
-    package.dependencies += [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
-        // Starts the TestKit's servers and the demo's worker processes.
-        .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.0", traits: []),
     ]
     package.targets += [
         // The C client's declarations. Its library is loaded at run time.
