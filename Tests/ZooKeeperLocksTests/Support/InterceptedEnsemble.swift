@@ -85,13 +85,13 @@ struct InterceptedEnsemble {
     }
 
     func disconnect(_ client: ZooKeeperClient) async {
-        let session = client.sessionID ?? 0
+        guard let session = client.currentSession else { return }
         _ = await runtime.value { $0.disconnect(session) }
     }
 
     /// Replaces the client's connection with a new one.
     func reconnect(_ client: ZooKeeperClient) async {
-        let session = client.sessionID ?? 0
+        guard let session = client.currentSession else { return }
         _ = await runtime.value { $0.disconnect(session) && $0.reconnect(session) }
     }
 

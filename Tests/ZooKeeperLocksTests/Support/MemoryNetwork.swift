@@ -104,12 +104,11 @@ final class MemoryNetwork: Sendable {
         func schedulePolicy() {
             network.runtime.schedule { [self] servers in
                 guard let session = state.withLock({ $0.session }) else { return }
-                let id = session.id
-                state.withLock { step(&$0, session, id: id, &servers) }
+                state.withLock { step(&$0, session, &servers) }
             }
         }
 
-        private func step(_ state: inout State, _ session: Session, id: Int64, _ servers: inout MemoryState) {
+        private func step(_ state: inout State, _ session: Session, _ servers: inout MemoryState) {
             if state.connection.map({ network.responds($0.target) }) ?? true {
                 for (request, id) in exchange(&state.requests, with: []) { servers.submit(request, id, from: number) }
             }
@@ -118,13 +117,13 @@ final class MemoryNetwork: Sendable {
                 state.policy.recordConnection(attempt, timeout: timeout)
                 state.connection = attempt
                 let client = MemoryClient(session: session, root: chroot, timeout: timeout.milliseconds, owner: number)
-                if !servers.reconnect(id) { servers.add(client, as: number) }
+                if !servers.reconnect(session) { servers.add(client, as: number) }
             }
             switch state.policy.nextAction(at: .now) {
             case .dial(let attempt): state.policy.recordDial(attempt)
             case .close(let attempt) where attempt == state.connection:
                 state.connection = nil
-                _ = servers.disconnect(id)
+                _ = servers.disconnect(session)
             case .wait(let due):
                 state.timer.map(TimerThread.shared.cancel)
                 state.timer = due.map { TimerThread.shared.schedule(at: $0.instant) { self.schedulePolicy() } }

@@ -201,4 +201,19 @@ import ZooKeeperTestKit
             #expect(bystander.sessionID == session)
         }
     }
+
+    @Test func faultDirectlyAfterAnExpiryAppliesToTheNextSession() async throws {
+        let ensemble = MemoryEnsemble()
+        for _ in 0..<20 {
+            try await ensemble.with(MemoryEnsemble.testConfiguration) { client in
+                try await ensemble.expireSession(of: client)
+                try await ensemble.disconnect(client)
+                #expect(client.connectedServer == nil)
+                try await ensemble.expireSession(of: client)
+                try await ensemble.reconnect(client)
+                try await ensemble.dropNextReply(of: client)
+                await expect(.connectionLost) { try await client.create("/a", mode: .ephemeral) }
+            }
+        }
+    }
 }

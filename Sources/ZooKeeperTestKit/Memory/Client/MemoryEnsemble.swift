@@ -19,7 +19,8 @@ import Darwin
 ///
 /// Its clients are real `ZooKeeperClient` instances with the full feature set: every create mode, transactions,
 /// watches, ACLs and session expiry. A test can inject the network and server faults that a client must handle by
-/// calling ``disconnect(_:)``, ``expireSession(of:)`` or ``dropNextReply(of:)``.
+/// calling ``disconnect(_:)``, ``expireSession(of:)`` or ``dropNextReply(of:)``. If the client is replacing
+/// an expired session, these methods wait for the new one.
 ///
 /// ## Differences from a real server
 ///
@@ -77,7 +78,7 @@ public final class MemoryEnsemble: Sendable {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         configuration.startTime = Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000
-        // Start session IDs at a random offset, so that another ensemble's client is not mistaken for one of ours.
+        // As with real servers, different ensembles have different session IDs.
         configuration.sessionIDOffset = .random(in: 0..<1 << 40)
         runtime = MemoryRuntime(configuration)
     }
@@ -99,9 +100,7 @@ public final class MemoryEnsemble: Sendable {
             MemoryTransport(runtime, root: root, owner: owner)
         }
         // The in-memory ensemble can respond before the client has adopted its new session, so wait for that.
-        let sessionAdopted = Promise<Void>()
-        client.whenSession { _ in sessionAdopted.resolve(()) }
-        await sessionAdopted.value()
+        _ = await client.nextSession()
         return client
     }
 
@@ -148,7 +147,7 @@ public final class MemoryEnsemble: Sendable {
     /// and the bodies running under those leases have been cancelled. If the client was disconnected with
     /// ``disconnect(_:)``, it does not learn of the expiry until ``reconnect(_:)``.
     ///
-    /// - Throws: `ZooKeeperError` with the code `sessionExpired` if the client currently has no session with this
+    /// - Throws: `ZooKeeperError` with the code `sessionExpired` if the client is closed or belongs to another
     ///   ensemble.
     public func expireSession(of client: ZooKeeperClient) async throws(ZooKeeperError) {
         try await change("expire", client) { $0.expire($1) }
@@ -194,14 +193,24 @@ public final class MemoryEnsemble: Sendable {
 
     private func change(
         _ operation: String, _ client: ZooKeeperClient,
-        _ body: @escaping @Sendable (inout MemoryState, Int64) -> Bool
+        _ body: @escaping @Sendable (inout MemoryState, Session) -> Bool
     ) async throws(ZooKeeperError) {
-        let session = client.sessionID ?? 0
-        guard await runtime.value({ body(&$0, session) }) else {
+        guard let session = await client.nextSession(), await runtime.value({ body(&$0, session) }) else {
             throw ZooKeeperError(
                 .sessionExpired, operation: operation,
-                detail: "this client has no session with this ensemble; wait until its state is connected")
+                detail:
+                    "this client has no session with this ensemble; check that it was connected to it, and is not closed"
+            )
         }
         await client.bodyCancellations.waitUntilDelivered()
+    }
+}
+
+extension ZooKeeperClient {
+    /// Returns the current session, or waits for the next one. Returns `nil` if the client is closed.
+    fileprivate func nextSession() async -> Session? {
+        let session = Promise<Session?>()
+        whenSession { session.resolve(try? $0.get()) }
+        return await session.value()
     }
 }

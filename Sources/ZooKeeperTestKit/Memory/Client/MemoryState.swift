@@ -127,38 +127,37 @@ struct MemoryState {
     // MARK: Fault injection
 
     /// Returns the number of the client that owns the session.
-    private func number(of session: Int64) -> Int? {
-        // Session ID 0 means that a client has never connected, so it identifies no client.
-        session == 0 ? nil : clients.first { $0.value.sessionID == session && !$0.value.hasEnded }?.key
+    private func number(of session: Session) -> Int? {
+        clients.first { $0.value.session === session && !$0.value.hasEnded }?.key
     }
 
-    mutating func expire(_ session: Int64) -> Bool {
-        guard let number = number(of: session) else { return false }
+    mutating func expire(_ session: Session) -> Bool {
+        guard let number = number(of: session), let id = clients[number]?.sessionID, id != 0 else { return false }
         // Drop the connection first. A real client that has lost contact with the servers is not notified of its expiry
         // either.
         dropConnection(number)
-        model.expire(session)
+        model.expire(id)
         deliverAll()
         // Reconnecting in the same step delivers the expiry to the client before the test continues.
         connect(number)
         return true
     }
 
-    mutating func disconnect(_ session: Int64) -> Bool {
+    mutating func disconnect(_ session: Session) -> Bool {
         guard let number = number(of: session), let owner = clients[number]?.owner else { return false }
         disconnectedOwners.insert(owner)
         dropConnection(number)
         return true
     }
 
-    mutating func reconnect(_ session: Int64) -> Bool {
+    mutating func reconnect(_ session: Session) -> Bool {
         guard let number = number(of: session), let owner = clients[number]?.owner else { return false }
         disconnectedOwners.remove(owner)
         connect(number)
         return true
     }
 
-    mutating func dropNextWriteReply(of session: Int64) -> Bool {
+    mutating func dropNextWriteReply(of session: Session) -> Bool {
         guard let number = number(of: session) else { return false }
         clients[number]?.dropsNextWriteReply = true
         return true
