@@ -15,6 +15,7 @@ import http.client
 import io
 import json
 import logging
+import math
 import os
 import signal
 import subprocess
@@ -24,6 +25,7 @@ import time
 import urllib.error
 import urllib.parse
 import urllib.request
+from collections.abc import Sequence
 from pathlib import Path
 from types import FrameType, TracebackType
 from typing import Any
@@ -38,6 +40,8 @@ _REQUEST_ERRORS = (OSError, http.client.HTTPException, ValueError)
 _ENDED = (404, 410)
 # How many seconds a waiter keeps retrying while the service restarts.
 _RESTART_TIMEOUT = 60.0
+# How many seconds an instance has to respond, if there is a timeout or another one.
+_RESPONSE_TIMEOUT = 3.0
 
 
 class LockLost(KeyboardInterrupt):
@@ -56,6 +60,8 @@ class LockLostError(LockLost, Exception):
 class Lock:
     """A distributed lock. One object serves one `with` statement at a time.
 
+    `service` is the URL of an instance, or several. `timeout` is how many seconds
+    the statement waits for the lock before it raises `TimeoutError`.
     `bearer_token` authenticates the client to a service that runs with `--tokens`.
     With `interrupt=False`, a loss does not interrupt the block, which must then
     watch `lost` or call `check()`.
@@ -64,14 +70,22 @@ class Lock:
     def __init__(
         self,
         name: str,
-        service: str = "http://127.0.0.1:8090",
+        service: str | Sequence[str] = "http://127.0.0.1:8090",
         *,
+        timeout: float | None = None,
         bearer_token: str | None = None,
         interrupt: bool = True,
     ) -> None:
         self.name = name
         quoted = urllib.parse.quote(str(name), safe="")
-        self.claims = f"{service.rstrip('/')}/v1/locks/{quoted}/claims"
+        urls = [service] if isinstance(service, str) else service
+        if not urls:
+            raise ValueError(f"lock {name!r} needs the URL of at least one instance")
+        if timeout is not None and not timeout >= 0:
+            raise ValueError(f"the timeout must not be negative, but is {timeout}")
+        self._endpoints = [f"{u.rstrip('/')}/v1/locks/{quoted}/claims" for u in urls]
+        self.claims = self._endpoints[0]
+        self._timeout = math.inf if timeout is None else timeout
         #: Set when the lock is lost, and cleared when it is requested again.
         self.lost = threading.Event()
         self.path = self.secret = ""
@@ -95,8 +109,25 @@ class Lock:
         body: bytes | None = None,
         timeout: float = 60,
     ) -> dict[str, Any]:
-        """Send a request about the lock's claims, and return the JSON response."""
-        request = urllib.request.Request(self.claims + path, body, method=method)
+        """Send a request about the lock's claims, and return the JSON response.
+
+        If an instance cannot serve it, the others are tried, each for `timeout`.
+        """
+        *first, last = [self.claims] + [e for e in self._endpoints if e != self.claims]
+        for endpoint in first:
+            try:
+                return self._send(endpoint, method, path, body, timeout)
+            except _REQUEST_ERRORS as error:
+                status = getattr(error, "code", 500)
+                # An instance that is shutting down rejects new claims with 410.
+                if status < 500 and (path or status != 410):
+                    raise
+        return self._send(last, method, path, body, timeout)
+
+    def _send(
+        self, endpoint: str, method: str, path: str, body: bytes | None, timeout: float
+    ) -> dict[str, Any]:
+        request = urllib.request.Request(endpoint + path, body, method=method)
         if path:
             request.add_unredirected_header("Claim-Secret", self.secret)
         else:
@@ -107,7 +138,9 @@ class Lock:
             )
         try:
             with urllib.request.urlopen(request, timeout=timeout) as response:
-                return dict(json.loads(response.read() or "{}"))
+                fields = dict(json.loads(response.read() or "{}"))
+            self.claims = endpoint
+            return fields
         except urllib.error.HTTPError as error:
             # The service's message explains the status and what to do about it.
             with error:
@@ -160,13 +193,20 @@ class Lock:
     def _acquire(self) -> tuple[int, float, float]:
         """Wait for the lock. Return its token, a time, and `certainFor` from then."""
         give_up_at: float | None = None
+        deadline = time.monotonic() + self._timeout
+        is_patient = len(self._endpoints) == 1 and deadline == math.inf
+        limit = 60 if is_patient else _RESPONSE_TIMEOUT
+        # A claim outlasts a short poll at a silent instance, but not a long one.
+        longest_poll = 20 if len(self._endpoints) == 1 else 4
         while True:
             asked = time.monotonic()
+            wait = round(min(longest_poll, max(0, deadline - asked)), 3)
             try:
                 if self.path:
-                    claim = self.ask("GET", self.path + "?wait=20")
+                    poll = f"{self.path}?wait={wait}"
+                    claim = self.ask("GET", poll, timeout=wait + limit)
                 else:
-                    claim = self.ask("POST", body=b"{}")
+                    claim = self.ask("POST", body=b"{}", timeout=limit)
                     self.path, self.secret = "/" + claim["claim"], claim["secret"]
             except _REQUEST_ERRORS as error:
                 status = getattr(error, "code", None)
@@ -184,12 +224,13 @@ class Lock:
                     give_up_at = time.monotonic() + _RESTART_TIMEOUT
                 if time.monotonic() >= give_up_at:
                     raise
-                time.sleep(1)
+                time.sleep(min(1, self._time_left(deadline, error)))
                 continue
             now = time.monotonic()
             if claim["state"] != "held" or give_up_at is None:
                 give_up_at = now + _RESTART_TIMEOUT
             if claim["state"] != "held":
+                self._time_left(deadline)
                 continue
             # The promise counts from the request, so a long poll uses most of it up.
             if now - asked < claim["certainFor"] / 2:
@@ -200,6 +241,16 @@ class Lock:
                     "half of the promised time: check the network and the service"
                 )
             time.sleep(0.01)
+
+    def _time_left(self, deadline: float, cause: Exception | None = None) -> float:
+        """Return the seconds until `deadline`, or raise `TimeoutError` after it."""
+        left = deadline - time.monotonic()
+        if left > 0:
+            return left
+        raise TimeoutError(
+            f"lock {self.name!r} was not granted within {self._timeout} s: "
+            f"{cause or 'other clients hold it or wait for it'}"
+        ) from cause
 
     def _release(self) -> None:
         try:
@@ -289,7 +340,7 @@ class _Hold:
                     return
             asked = time.monotonic()
             try:
-                timeout = max(0.1, self._remaining())
+                timeout = max(0.1, self._remaining() / len(self._lock._endpoints))
                 claim = self._lock.ask("GET", self._path, timeout=timeout)
                 deadline = asked + claim["certainFor"] - self._margin
             except (*_REQUEST_ERRORS, KeyError, TypeError) as error:

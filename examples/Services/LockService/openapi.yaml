@@ -100,6 +100,14 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/Health'}
         '503': {$ref: '#/components/responses/Health'}
+  /ready:
+    get:
+      operationId: ready
+      summary: Whether a quorum of ZooKeeper servers responds, and this instance is not shutting down.
+      security: [{}]
+      responses:
+        '200': {$ref: '#/components/responses/Readiness'}
+        '503': {$ref: '#/components/responses/Readiness'}
   /metrics:
     get:
       operationId: metrics
@@ -149,6 +157,15 @@ components:
             properties:
               connected: {type: boolean}
               shuttingDown: {type: boolean, description: Present if the instance is shutting down.}
+    Readiness:
+      description: Whether the instance can grant locks.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [ready]
+            properties:
+              ready: {type: boolean}
   schemas:
     Wish:
       type: object
@@ -167,8 +184,8 @@ components:
       properties:
         claim: {type: string}
         state: {type: string, enum: [waiting, held]}
-        ahead: {type: integer, description: 'The number of contenders ahead in the queue, if known.'}
-        token: {type: integer, description: The fencing token that lets the protected resource reject a stale holder.}
+        ahead: {type: integer, format: int32, description: 'The number of contenders ahead in the queue, if known.'}
+        token: {type: integer, format: int64, description: The fencing token that lets the protected resource reject a stale holder.}
         renewWithin: {type: number, description: Seconds until the claim ends unless it is renewed.}
         certainFor:
           type: number
@@ -189,8 +206,8 @@ components:
       required: [lock, waiting]
       properties:
         lock: {type: string}
-        waiting: {type: integer}
+        waiting: {type: integer, format: int32}
         holder:
           type: object
           required: [owner, token]
-          properties: {owner: {type: string}, token: {type: integer}}
+          properties: {owner: {type: string}, token: {type: integer, format: int64}}

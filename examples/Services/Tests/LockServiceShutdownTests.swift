@@ -86,4 +86,19 @@ import ZooKeeperTestKit
             #expect(result.terminationStatus == .exited(0))
         }
     }
+
+    @Test func instanceIsReadyOnlyWithAQuorumAndUntilItShutsDown() async throws {
+        try await ServiceInstance.withTwo { first, _ in
+            try await first.api.untilHeld(try await first.api.claim("deploy"))
+            func status() async throws -> UInt { try await first.api.send(.GET, "/ready").status }
+            #expect(try await status() == 200)
+            try await first.ensemble.disconnect(first.client)
+            #expect(try await status() == 503)
+            try await first.ensemble.reconnect(first.client)
+            #expect(try await status() == 200)
+            await first.group.triggerGracefulShutdown()
+            try await first.api.untilShuttingDown()
+            #expect(try await status() == 503)
+        }
+    }
 }

@@ -164,4 +164,11 @@ import Testing
             #expect(result.terminationStatus == .exited(0), "\(result.standardOutput)")
         }
     }
+
+    /// Without a format, generated clients use 32 bits, which no token of an ensemble fits into.
+    @Test func everyIntegerOfTheAPIHasAFormat() throws {
+        let document = try String(contentsOfFile: Example.package + "/LockService/openapi.yaml", encoding: .utf8)
+        #expect(document.ranges(of: "type: integer").count == document.ranges(of: "type: integer, format: int").count)
+        #expect(document.ranges(of: "token: {type: integer, format: int64").count == 2)
+    }
 }

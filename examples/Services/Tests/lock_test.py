@@ -8,6 +8,7 @@ import http.server
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -73,12 +74,22 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class LockTests(unittest.TestCase):
     def setUp(self) -> None:
-        self.service = Service()
-        threading.Thread(target=self.service.serve_forever, args=[0.01]).start()
-        self.addCleanup(self.service.server_close)
-        self.addCleanup(self.service.shutdown)
-        self.addCleanup(self.service.responding.set)
+        self.service = self.start_service()
         self.lock = Lock("backup", self.service.url)
+
+    def start_service(self) -> Service:
+        service = Service()
+        threading.Thread(target=service.serve_forever, args=[0.01]).start()
+        self.addCleanup(service.server_close)
+        self.addCleanup(service.shutdown)
+        self.addCleanup(service.responding.set)
+        return service
+
+    def refusing_url(self) -> str:
+        unused = socket.socket()
+        self.addCleanup(unused.close)
+        unused.bind(("127.0.0.1", 0))
+        return f"http://127.0.0.1:{unused.getsockname()[1]}"
 
     def methods(self) -> list[str]:
         return [method for method, _, _ in self.service.requests]
@@ -200,6 +211,49 @@ class LockTests(unittest.TestCase):
         self.service.reply = held(60)
         with self.lock:
             self.assertRaisesRegex(RuntimeError, "already in use", self.lock.__enter__)
+
+    def test_timeout_releases_the_waiting_claim(self) -> None:
+        self.service.reply = WAITING
+        for timeout in 0, 0.2:
+            lock = Lock("backup", self.service.url, timeout=timeout)
+            self.assertRaisesRegex(TimeoutError, "backup", lock.__enter__)
+            self.assertEqual(self.methods()[-1], "DELETE")
+        for _, path, _ in self.service.requests:
+            self.assertLessEqual(float(path.partition("wait=")[2] or 0), 0.2)
+
+    def test_timeout_of_zero_takes_a_free_lock(self) -> None:
+        self.service.reply = held(60)
+        with Lock("backup", self.service.url, timeout=0) as token:
+            self.assertEqual(token, 7)
+
+    def test_timeout_ends_the_retries_after_a_shutdown(self) -> None:
+        self.service.reply = GONE
+        lock = Lock("backup", self.service.url, timeout=0.2)
+        self.assertRaises(TimeoutError, lock.__enter__)
+
+    def test_invalid_arguments_are_rejected(self) -> None:
+        self.assertRaises(ValueError, Lock, "backup", [])
+        self.assertRaises(ValueError, Lock, "backup", timeout=-1)
+
+    def test_claim_and_release_move_to_a_working_instance(self) -> None:
+        other = self.start_service()
+        other.reply, self.service.script = held(60), [GONE]
+        with Lock("backup", [self.refusing_url(), self.service.url, other.url]):
+            other.reply = (503, {})
+        self.assertEqual(self.methods(), ["POST", "DELETE"])
+
+    def test_claim_fails_if_no_instance_responds(self) -> None:
+        lock = Lock("backup", [self.refusing_url(), self.refusing_url()])
+        self.assertRaises(urllib.error.URLError, lock.__enter__)
+
+    def test_holder_renews_through_another_instance_if_one_is_silent(self) -> None:
+        other = self.start_service()
+        other.reply, self.service.reply = held(60), held(6)
+        self.service.responding.clear()
+        with Lock("backup", [self.service.url, other.url]) as token:
+            while not other.requests:
+                time.sleep(0.01)
+        self.assertEqual(token, 7)
 
 
 if __name__ == "__main__":

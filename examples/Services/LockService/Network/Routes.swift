@@ -24,6 +24,11 @@ struct Routes: Sendable {
             }
             return try json(.serviceUnavailable, ["connected": isConnected, "shuttingDown": true])
         }
+        let readiness = Readiness(client: store.client)
+        router.get("/ready") { _, _ in
+            let isReady = await manager.isShuttingDown ? false : await readiness.check()
+            return try json(isReady ? .ok : .serviceUnavailable, ["ready": isReady])
+        }
         router.get("/metrics") { _, _ in
             let (waiting, held) = await manager.counts
             let text = metrics.text(
@@ -58,7 +63,7 @@ struct Routes: Sendable {
                 return Response(status: .noContent)
             }
         }
-        rejectMethods("/health", "/metrics", "/openapi.yaml", "/v1/locks/:lock", except: [.get], in: router)
+        rejectMethods("/health", "/ready", "/metrics", "/openapi.yaml", "/v1/locks/:lock", except: [.get], in: router)
         rejectMethods("/v1/locks/:lock/claims", except: [.post], in: router)
         rejectMethods("/v1/locks/:lock/claims/:claim", except: [.get, .delete], in: router)
         return router
