@@ -7,10 +7,17 @@ import _ZooKeeperProcessControl
 /// session expires, or remain permanently.
 protocol CleansUp: AsyncParsableCommand {}
 
-/// Handles termination signals while a ``CleansUp`` subcommand is running.
+/// Handles the termination signals of subcommands that run no command.
 enum Interruption {
     private static let signals = [SIGHUP, SIGINT, SIGTERM]
     private static let first = Locked<Int32?>(nil)
+
+    /// Makes termination signals end zklock even if it is the first process of a container, for which the kernel
+    /// discards every signal that has no handler. A subcommand may replace these handlers.
+    static func emulateDefaultActionsInFirstProcess() {
+        guard getpid() == 1 else { return }
+        for number in signals + [SIGQUIT] where !SignalPipe.isIgnored(number) { signal(number) { _exit(128 + $0) } }
+    }
 
     /// Installs handlers so that the first signal cancels `task` and a second one terminates zklock immediately.
     static func cancelOnSignal(_ task: Task<Void, Never>) {

@@ -36,6 +36,7 @@ struct Zklock: ParsableCommand {
     )
 
     static func main() {
+        Interruption.emulateDefaultActionsInFirstProcess()
         StandardDescriptors.reserveClosed()
         _ = RawArguments.originalMask
         HeldByEnclosingProcess.set(NestedLock.all.map(\.node))
