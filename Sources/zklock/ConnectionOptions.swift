@@ -94,12 +94,17 @@ struct ConnectionOptions: ParsableArguments {
     /// - Parameters:
     ///   - sessionTimeout: The shortest session timeout to use unless `--session-timeout` is given.
     ///   - isVerbose: Whether to print the client's warnings and errors.
-    ///   - isQuiet: Whether to omit the warning about a misplaced chroot.
+    ///   - isQuiet: Whether to omit the warnings about the servers.
     /// - Throws: `ValidationError` if the security settings conflict, or one of their files cannot be used.
     func configuration(sessionTimeout: Duration? = nil, isVerbose: Bool = false, isQuiet: Bool = false) throws
         -> ZooKeeperClient.Configuration
     {
         var configuration = ZooKeeperClient.Configuration(servers: connectString)
+        if !isQuiet, serversSetting == nil,
+            let name = Environment.firstEmpty(of: ["ZKLOCK_SERVERS", ServiceSettings.serversVariable])
+        {
+            Zklock.printMessage("warning: \(name) is set but empty, so zklock uses \(Self.defaultServers)")
+        }
         let service = try serviceSettings()
         configuration.sessionTimeout =
             self.sessionTimeout ?? [sessionTimeout, service.sessionTimeout].compactMap { $0 }.max()
@@ -170,9 +175,11 @@ enum Environment {
         bytes(of: name).map { String(decoding: $0, as: UTF8.self) }
     }
 
+    static func firstEmpty(of names: [String]) -> String? { names.first { getenv($0)?.pointee == 0 } }
+
     /// Throws if one of the variables is set but empty, so that a failed substitution cannot turn a protection off.
     static func rejectEmpty(_ names: String...) throws {
-        guard let name = names.first(where: { getenv($0)?.pointee == 0 }) else { return }
+        guard let name = firstEmpty(of: names) else { return }
         throw ValidationError("\(name) is set but empty: give it a value, or unset it to connect without it")
     }
 

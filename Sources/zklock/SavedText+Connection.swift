@@ -75,8 +75,8 @@ struct ServerList {
         guard !rest[..<root].contains("@") else {
             throw ValidationError("\(source): remove the user and password, and use ZKLOCK_AUTH or --auth-file")
         }
-        let hosts = rest[..<root].unicodeScalars.split { $0 == "," || $0 == ";" || $0.isBlank }.map { String($0) }
-        text = hosts.joined(separator: ",") + rest[root...].trimmed
+        let hosts = rest[..<root].unicodeScalars.split { $0 == "," || $0 == ";" || $0.isBlank }
+        text = hosts.map { Substring($0).withDefaultPort }.joined(separator: ",") + rest[root...].trimmed
         do throws(ZooKeeperError) {
             try ZooKeeperClient.Configuration(servers: text).validate()
         } catch {

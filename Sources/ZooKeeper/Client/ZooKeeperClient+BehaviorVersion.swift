@@ -1,3 +1,5 @@
+import Logging
+
 extension ZooKeeperClient {
     /// Selects a client's defaults, and how it reports cancellation, loss and outages.
     ///
@@ -19,6 +21,12 @@ extension ZooKeeperClient {
         /// Whether the client rejects an empty login, a session timeout below four ticks, and a chroot that it has never
         /// found. Otherwise, it only logs them.
         var rejectsUnsafeSettings: Bool { number >= 3 }
+
+        /// Whether a server without a port is an error.
+        var requiresPorts: Bool { number < 3 }
+
+        /// The level at which a new client logs its settings. An upgrade must not add output to an application.
+        var settingsLogLevel: Logger.Level { number >= 3 ? .info : .debug }
 
         /// Returns the error that a method of the client with untyped `throws` reports in place of `error`.
         func untyped(_ error: any Error) -> any Error {

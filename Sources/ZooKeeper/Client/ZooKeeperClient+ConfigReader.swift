@@ -14,10 +14,10 @@ extension ZooKeeperClient.Configuration {
     /// | `servers` | `ZOOKEEPER_SERVERS` | ``servers``, required |
     /// | `behavior.version` | `ZOOKEEPER_BEHAVIOR_VERSION` | ``behaviorVersion``: `v1`, `v2` or `v3` |
     /// | `follow.reconfiguration` | `ZOOKEEPER_FOLLOW_RECONFIGURATION` | ``followsReconfiguration`` |
-    /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout``, in seconds |
-    /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
-    /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
-    /// | `server.tick` | `ZOOKEEPER_SERVER_TICK` | ``tickTime``, in seconds |
+    /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout`` |
+    /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout`` |
+    /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout`` |
+    /// | `server.tick` | `ZOOKEEPER_SERVER_TICK` | ``tickTime`` |
     /// | `ephemeral.limit` | `ZOOKEEPER_EPHEMERAL_LIMIT` | ``maximumEphemeralBytes`` |
     /// | `waiting.limit` | `ZOOKEEPER_WAITING_LIMIT` | ``maximumWaitingCalls``, or `none` |
     /// | `transport` | `ZOOKEEPER_TRANSPORT` | ``transport``: `c` or `nio` |
@@ -35,12 +35,12 @@ extension ZooKeeperClient.Configuration {
     /// | `sasl.serverPrincipal` | `ZOOKEEPER_SASL_SERVER_PRINCIPAL` | ``SASL/kerberos(serverPrincipal:)`` |
     /// | `sasl.clientPrincipal` | `ZOOKEEPER_SASL_CLIENT_PRINCIPAL` | ``SASL/kerberos(service:clientPrincipal:)`` |
     ///
-    /// A timeout can be a number or a numeric string. The client logs a warning if it exceeds 600, because such a
-    /// value was probably meant as milliseconds. Passwords are read as secrets.
+    /// A duration is a number of seconds, or a string such as `500ms`, `12s` or `1m30s`. The client logs a warning if a
+    /// number exceeds 600, because it was probably meant as milliseconds. Passwords are read as secrets.
     ///
     /// A TLS or SASL setting that is empty, incomplete or contradicts another is an error. A `ConfigReader` cannot list
-    /// its keys, so a misspelt key goes unnoticed. Set `tls.enabled` as well as the files, so that one misspelt key
-    /// cannot turn TLS off.
+    /// its keys, so a misspelt key shows only in the settings that the client logs. Set `tls.enabled` as well as the
+    /// files, so that one misspelt key cannot turn TLS off.
     ///
     /// - Throws: The error thrown by the `ConfigReader` if `servers` is missing, or ``ZooKeeperError`` with the code
     ///   `invalidArgument` if a value cannot be parsed or the settings conflict.
@@ -58,7 +58,10 @@ extension ZooKeeperClient.Configuration {
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
-        timeoutsWithoutUnit = (requestTimeout, connectTimeout)
+        func hasUnit(_ key: ConfigKey) -> Bool { config.string(forKey: key)?.last?.isLetter == true }
+        timeoutsWithoutUnit = (
+            hasUnit("request.timeout") ? nil : requestTimeout, hasUnit("connect.timeout") ? nil : connectTimeout
+        )
         tickTime = try Self.tick("server.tick", config)
         maximumEphemeralBytes = try Self.count(of: "bytes", "ephemeral.limit", config) ?? maximumEphemeralBytes
         maximumWaitingCalls =
@@ -193,10 +196,12 @@ extension ZooKeeperClient.Configuration {
             guard hasValue(key, config) else { return nil }
             throw invalidSetting("\(key) is neither a number nor a string: set it to a number of seconds")
         }
-        guard let seconds = Double(text), seconds.isFinite, abs(seconds) < 1e9 else {
-            throw invalidSetting("'\(text)' is not a valid \(key): set it to a number of seconds")
+        if let seconds = Double(text), abs(seconds) < 1e9 { return .seconds(seconds) }
+        do {
+            return try Duration(argument: text)
+        } catch {
+            throw invalidSetting("'\(text)' is not a valid \(key): \(error)")
         }
-        return .seconds(seconds)
     }
 
     /// Rejects a tick that is too long for any session timeout. It was probably copied from `zoo.cfg`, in milliseconds.

@@ -4,7 +4,7 @@ extension ZooKeeperClient {
     /// The settings of a client.
     public struct Configuration: Sendable {
         /// The connect string, which lists the members of the ensemble and an optional chroot, such as
-        /// `zk1:2181,zk2:2181,[::1]:2181/app`.
+        /// `zk1:2181,zk2:2181,[::1]:2181/app`. Since the behaviour version `.v3`, the port defaults to 2181.
         ///
         /// The chroot znode must already exist. Use ``ZooKeeperClient/createRoot(_:acl:)`` to create it.
         public var servers: String
@@ -166,7 +166,7 @@ extension ZooKeeperClient {
         }
 
         /// A warning if the chroot in ``servers`` contains part of the server list.
-        package var chrootWarning: String? { (try? ConnectString(servers))?.chrootWarning }
+        package var chrootWarning: String? { (try? ConnectString(servers, requiresPorts: false))?.chrootWarning }
 
         /// A warning for each timeout that was probably meant as milliseconds, the unit of other ZooKeeper clients.
         var unitWarnings: [String] {
@@ -247,7 +247,7 @@ extension ZooKeeperClient {
             for credential in credentials {
                 if let error = credential.validationError ?? emptyLoginError(credential) { throw error }
             }
-            return try ConnectString(servers)
+            return try ConnectString(servers, requiresPorts: behaviorVersion.requiresPorts)
         }
 
         /// Validates the settings before a client connects.

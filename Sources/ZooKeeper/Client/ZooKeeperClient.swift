@@ -40,6 +40,7 @@ public final class ZooKeeperClient: Sendable {
         scoped.sasl?.scope = SASLScope(logger: configuration.logger)
         keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), environment: environment)
         scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.directory.hostNames } }
+        if environment.logsSettings { configuration.logSettings() }
         for warning in configuration.unitWarnings { configuration.logger.report(.warning, "\(warning)") }
         if configuration.credentials.contains(where: \.isEmptyLogin) {
             configuration.logger.report(.warning, "\(Credential.emptyLoginDetail)")
@@ -163,7 +164,7 @@ public final class ZooKeeperClient: Sendable {
     ///   within the `connectTimeout`; or `cancelled` or `closed` if the task is cancelled or the client is closed
     ///   during the lookup. If this method throws, the list is unchanged.
     public func updateServers(_ servers: String) async throws(ZooKeeperError) {
-        var parsed = try ConnectString(servers)
+        var parsed = try ConnectString(servers, requiresPorts: configuration.behaviorVersion.requiresPorts)
         let chroot = keeper.directory.chroot
         guard parsed.chroot == .root || parsed.chroot == chroot else {
             throw ZooKeeperError(

@@ -16,8 +16,9 @@ struct ConnectString: Hashable, Sendable {
     /// just `/`.
     ///
     /// Empty items and spaces around items are ignored. An IPv6 address is written as `[address]:port`.
+    /// - Parameter requiresPorts: Whether a server without a port is an error, instead of having port 2181.
     /// - Throws: ``ZooKeeperError/Code/invalidConnectString``.
-    init(_ text: String) throws(ZooKeeperError) {
+    init(_ text: String, requiresPorts: Bool = true) throws(ZooKeeperError) {
         func invalid(_ reason: String) -> ZooKeeperError {
             // The text before an `@` is usually a password, which must not appear in logs.
             let shown = text.contains("@") ? "use host:port/chroot; pass the user and password as credentials" : reason
@@ -37,7 +38,7 @@ struct ConnectString: Hashable, Sendable {
         for item in text[..<slash].split(separator: ",") {
             let item = item.trimmed
             if item.isEmpty { continue }
-            switch ConnectString.server(item) {
+            switch ConnectString.server(requiresPorts ? item : item.withDefaultPort) {
             case .success(let server): if !servers.contains(server) { servers.append(server) }
             case .failure(let error): throw invalid(error.reason)
             }
@@ -57,7 +58,8 @@ struct ConnectString: Hashable, Sendable {
 
     private static func server(_ item: Substring) -> Result<Server, ValidationError> {
         guard let colon = item.lastIndex(of: ":"), !item.hasSuffix("]") else {
-            return .failure(ValidationError(reason: "missing port in '\(String(item).printable)'"))
+            let part = item.allSatisfy(\.isASCIIDigit) ? "host" : "port"
+            return .failure(ValidationError(reason: "missing \(part) in '\(String(item).printable)': use host:port"))
         }
         let portText = item[item.index(after: colon)...]
         guard !portText.isEmpty, portText.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }),
@@ -128,6 +130,11 @@ extension ConnectString: CustomStringConvertible {
 }
 
 extension Substring {
+    /// This server with ZooKeeper's default port, unless it has one. A number is a misplaced port, and not a host.
+    package var withDefaultPort: Substring {
+        (hasSuffix("]") || !contains(":")) && !allSatisfy(\.isASCIIDigit) ? self + ":2181" : self
+    }
+
     fileprivate var trimmed: Substring {
         var text = self
         while text.first == " " { text.removeFirst() }

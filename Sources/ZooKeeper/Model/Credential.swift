@@ -26,6 +26,12 @@ public struct Credential: Hashable, Sendable {
         scheme == "digest" && [0, data.count - 1].contains(data.firstIndex(of: UInt8(ascii: ":")) ?? data.count)
     }
 
+    /// The user and the password, if this is a digest credential that has both.
+    var digestLogin: (user: String, password: ArraySlice<UInt8>)? {
+        guard scheme == "digest", let colon = data.firstIndex(of: UInt8(ascii: ":")) else { return nil }
+        return (String(decoding: data[..<colon], as: UTF8.self), data[(colon + 1)...])
+    }
+
     static let emptyLoginDetail = "the user or the password of a digest credential is empty; set both, or omit both"
 
     var validationError: ZooKeeperError? {

@@ -55,6 +55,7 @@ package struct RequestFailure: Error, Hashable, Sendable {
     package var outcomeIsUnknown: Bool
     /// Whether the session ended before the request was sent, in which case it can be retried in the next session.
     package var wasNeverSent: Bool
+    var passwordFlaw: PasswordFlaw?
     package var failedOperation: Int?
     package var detail: String
 
@@ -77,6 +78,7 @@ package struct RequestFailure: Error, Hashable, Sendable {
         var error = ZooKeeperError(
             code, operation: operation, path: path, detail: detail.isEmpty ? advice(operation, path) : detail,
             outcomeIsUnknown: outcomeIsUnknown, failedOperation: failedOperation)
+        if let passwordFlaw { error.detail += "; \(passwordFlaw)" }
         if code == .tooManyEphemeralNodes, wasNeverSent { error.diagnosis = .tooLarge }
         return error
     }

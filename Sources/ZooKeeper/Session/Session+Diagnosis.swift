@@ -15,12 +15,14 @@ extension Session {
             transport.network?.log.reportBusyServer(error.code)
         }
         guard let completion else { return }
-        let failure = details.failure(error)
+        var failure = details.failure(error)
+        if error.code == .notAuthorized { failure.passwordFlaw = passwordFlaw }
         guard error.mayBeLocalSession else { return completion(.failure(failure)) }
         // In a transaction, a follower rejects a local session with the same code as an expired one. For a single
         // create, the codes differ. The parent of this path does not exist, so nothing is created.
         let path = NodePath(unchecked: "/missing-\(UInt64.random(in: 0 ... .max))/probe")
-        submit(.create(path, data: [], mode: .ephemeral, acl: [.open]), deadline: details.deadline.instant) { result in
+        submit(.create(path, data: [], mode: .ephemeral, acl: [.open]), deadline: details.deadline.instant) {
+            [failure] result in
             guard case .failure(let cause) = result, cause.code == .ephemeralOnLocalSession else {
                 return completion(.failure(failure))
             }

@@ -5,7 +5,7 @@ extension Session {
     /// parents that belong to the same recipe, from `first` downwards. All other parents are created with an open ACL.
     ///
     /// A queue needs the `read` and `create` permissions. If `acl` does not grant both, this method fails with
-    /// `invalidACL` before creating anything.
+    /// `invalidACL` before creating anything. It fails with `notAuthorized` if only this session would lack `create`.
     ///
     /// - Parameters:
     ///   - mode: The mode of `path` itself. Its parents are always containers.
@@ -21,7 +21,7 @@ extension Session {
     ) {
         if let failure = acl.queueAccessFailure { return handler(.failure(failure)) }
         let request = Request.ensuring(path, data: data, mode: mode, acl: acl, mayCreateChroot: mayCreateChroot())
-        submit(request, deadline: deadline) { [self] result in
+        submitIfUsable(request, deadline: deadline) { [self] result in
             switch result {
             case .success:
                 handler(.success(()))

@@ -60,6 +60,8 @@ package final class Session: Sendable {
         var delegate: (any SessionDelegate)?
         /// The time from the submission of the most recently completed write until its response.
         var writeLatency: Duration?
+        /// See ``Session/isKnownUsable(_:)``.
+        var usableACLs: [[ACL]] = []
         /// The most recent temporary rejection by a server.
         var lastBusyResponse: (code: ZooKeeperError.Code, time: Uptime)?
     }
@@ -68,6 +70,8 @@ package final class Session: Sendable {
     let transport: any Transport
     package let logger: Logger
     let metrics: ClientMetrics?
+    /// A possible reason why the servers deny access. They do not verify a digest password until then.
+    let passwordFlaw: PasswordFlaw?
     /// Whether a missing chroot is created like any other missing parent.
     let mayCreateChroot: @Sendable () -> Bool
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
@@ -107,6 +111,7 @@ package final class Session: Sendable {
         self.transport = transport
         self.logger = logger
         self.metrics = metrics
+        passwordFlaw = credentials.compactMap { $0.digestLogin.flatMap { PasswordFlaw($0.password) } }.first
         self.mayCreateChroot = mayCreateChroot
         self.createChrootParents = createChrootParents
         self.onRenewal = onRenewal

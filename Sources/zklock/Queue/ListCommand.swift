@@ -46,14 +46,14 @@ struct ListCommand: AsyncParsableCommand {
     mutating func validate() throws { path = try key.resolve(path) }
 
     func run() async throws {
-        var (queue, search, jobs) = try await ZooKeeperClient.with(try connection.configuration()) {
-            try await read($0)
+        var ((queue, search, jobs), note) = try await ZooKeeperClient.with(try connection.configuration()) {
+            (try await read($0), await noteIfMissing($0))
         }
         if jobs.contains(where: { $0.path == path }) {
             queue.others.removeAll(where: QueueSnapshot.jobNodeNames.contains)
         }
         let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
-        if !onlyJobs, !isUndetermined { show(queue, search) }
+        if !onlyJobs, !isUndetermined { show(queue, search, note: note) }
         if !jobs.isEmpty {
             let followsTable = !onlyJobs && !(queue.entries.isEmpty && search.locks.isEmpty)
             Zklock.writeOutput(
@@ -69,7 +69,7 @@ struct ListCommand: AsyncParsableCommand {
                 "cannot determine whether \(onlyJobs ? "a job has run" : "a lock is held") under \(path): "
                     + Self.permissionMessage(search.denied))
         }
-        if onlyJobs, jobs.isEmpty, !json { Zklock.printMessage("found no job records at or under \(path)") }
+        if onlyJobs, jobs.isEmpty, !json { Zklock.printMessage("found no job records at or under \(path)\(note)") }
         if !search.denied.isEmpty {
             Zklock.printMessage("the list may be incomplete: \(Self.permissionMessage(search.denied))")
         }
@@ -94,7 +94,13 @@ struct ListCommand: AsyncParsableCommand {
         return (queue, search, jobs)
     }
 
-    private func show(_ queue: QueueSnapshot, _ search: LockSearchResult) {
+    /// Returns an addition to the message that nothing was found. A path that cannot be checked counts as existing.
+    private func noteIfMissing(_ client: ZooKeeperClient) async -> String {
+        let isMissing = try? await client.exists(path) == nil
+        return isMissing == true ? ": the path does not exist, so it is either misspelt or not in use" : ""
+    }
+
+    private func show(_ queue: QueueSnapshot, _ search: LockSearchResult, note: String) {
         let (locks, since) = (search.locks, search.holdingSince)
         let now = Int64(time(nil)) * 1000
         if json {
@@ -103,7 +109,7 @@ struct ListCommand: AsyncParsableCommand {
                 ? locks.map { QueueText.line($0, holdingSince: since[$0.path]) } : QueueText.lines(queue)
             for line in lines { guard Zklock.writeOutput(line.text + "\n") else { return } }
         } else if queue.entries.isEmpty {
-            if locks.isEmpty { return Zklock.printMessage("no locks are held at or under \(path)") }
+            if locks.isEmpty { return Zklock.printMessage("no locks are held at or under \(path)\(note)") }
             Zklock.writeOutput(QueueText.table(locks, holdingSince: since, now: now))
         } else {
             Zklock.writeOutput(QueueText.table(queue, now: now))

@@ -1,3 +1,4 @@
+import ZooKeeper
 import ArgumentParser
 import FoundationEssentials
 import ZooKeeperLocks

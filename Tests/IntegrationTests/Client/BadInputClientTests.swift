@@ -10,7 +10,7 @@ import ZooKeeperTestKit
         ("", "connect string is empty"),
         (",", "no hosts"),
         ("/", "no hosts"),
-        ("localhost", "missing port"),
+        ("2181", "missing host"),
         ("h:99999", "bad port"),
         ("zk://h:2181", "remove the scheme"),
         ("a:1;b:2", "separate hosts with ','"),

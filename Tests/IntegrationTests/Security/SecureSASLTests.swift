@@ -25,6 +25,9 @@ import ZooKeeperTestKit
                 await Secure.expectFailure(
                     alice.with(sasl: sasl), .authenticationFailed, mentioning: "user name or password")
             }
+            await Secure.expectFailure(
+                alice.with(sasl: .digestMD5(user: "alice", password: Secure.secret + "\n")), .authenticationFailed,
+                mentioning: "ends with a newline")
             await expect(.authenticationFailed) { try await Secure.expectLockRoundTrip(alice.with(sasl: nil)) }
 
             let background = try ZooKeeperClient(alice.with(sasl: wrongPassword))

@@ -24,7 +24,7 @@ import ZooKeeperLocks
             (["run", "x", "--", "true", "--help"], "'x' is not a valid"),
             (["run", "/x", "--"], "expected argument '-- <command> ...'"),
             (["elect", "--try", "/x", "--", "true"], "--try"), (["run", "--", "/x", "--", "true"], "path"),
-            (["ls", "--servers", "zk1"], "--servers: missing port"),
+            (["ls", "--servers", "zk1 2181"], "--servers: missing host"),
         ] {
             let ended = try await zklock.run(arguments)
             #expect(ended.status == 64, "\(arguments)")
@@ -112,6 +112,28 @@ import ZooKeeperLocks
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration).run(["run", "--kill-after", "20s", "/x", "--", "true"])
             #expect(ended.status == 0 && ended.error.contains("--kill-after was reduced to 6"), "\(ended.error)")
+        }
+    }
+
+    /// The missing credential file ends zklock before it connects.
+    @Test(arguments: ["ZKLOCK_SERVERS", "ZOOKEEPER_SERVERS"])
+    func emptyServerVariableIsPointedOut(variable: String) async throws {
+        let script = #"unset ZKLOCK_SERVERS; \#(variable)= "$ZKLOCK" ls --auth-file /dev/null"#
+        let result = try await Shell.run("sh", script, Zklock(.quiet("127.0.0.1:1")))
+        #expect(result.error.contains("\(variable) is set but empty, so zklock uses localhost:2181"), "\(result)")
+    }
+
+    @Test func hostWithoutAPortGetsTheDefaultOne() async throws {
+        let result = try await Zklock(.quiet("nosuch.invalid")).run(["ls"])
+        #expect(result.status == 125 && result.error.contains("nosuch.invalid"), "\(result)")
+    }
+
+    @Test func listSaysThatAPathDoesNotExist() async throws {
+        try await SharedServer.withRoot { configuration in
+            for (path, exists) in [("/", true), ("/misspelt", false)] {
+                let result = try await Zklock(configuration).run(["ls", path])
+                #expect(result.status == 0 && result.error.contains("does not exist") != exists, "\(result)")
+            }
         }
     }
 }

@@ -148,4 +148,43 @@ import ZooKeeperTestKit
             #expect("\(error as Any)".contains("zklock create-root --servers memory:2181/app"), "\(error as Any)")
         }
     }
+
+    private static let otherRecipes = [
+        Recipe(testDescription: "keyed lock") {
+            try await $0.keyedLock("/new/a", options: options($1)).withLock("key") { _ in }
+        },
+        Recipe(testDescription: "key under an existing path") {
+            try await $0.keyedLock("/new", options: options($1)).withLock("a") { _ in }
+        },
+        Recipe(testDescription: "scheduled job") { client, acl in
+            let job = try client.schedule("/new/a", every: .seconds(1), options: .init(acl: acl))
+            let (runs, continuation) = AsyncThrowingStream.makeStream(of: Void.self)
+            let instance = Task {
+                do { try await job.run { _, _ in continuation.finish() } } catch {
+                    continuation.finish(throwing: error)
+                }
+            }
+            for try await _ in runs {}
+            instance.cancel()
+            await instance.value
+        },
+    ]
+
+    @Test(arguments: recipes.dropLast(2) + otherRecipes, [[], [ACL.readable]])
+    func mistypedACLLeavesNoPath(_ recipe: Recipe, others: [ACL]) async throws {
+        let ensemble = MemoryEnsemble()
+        var configuration = MemoryEnsemble.testConfiguration
+        configuration.credentials = [.digest(user: "shop", password: "secret")]
+        try await ensemble.with(configuration) { client in
+            try await client.create("/new")
+            let error = await #expect(throws: (any Error).self) {
+                try await recipe.use(client, [.digest(user: "shpo", password: "secret")] + others)
+            }
+            #expect("\(error as Any)".contains("notAuthorized"))
+        }
+        try await ensemble.with(configuration) { client in
+            #expect(try await client.children("/new") == [])
+            try await recipe.use(client, [.digest(user: "shop", password: "secret")] + others)
+        }
+    }
 }

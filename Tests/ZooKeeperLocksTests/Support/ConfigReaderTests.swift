@@ -47,13 +47,13 @@ import ZooKeeper
         try .init(config: ConfigReader(provider: InMemoryProvider(values: ["servers": "zk1", key: value])))
     }
 
-    @Test(arguments: [500, 0, -1, "500ms", "", true] as [ConfigValue])
+    @Test(arguments: [500, 0, -1, "500s", "", true] as [ConfigValue])
     func tickThatIsNotAPlausibleNumberOfSecondsIsRejected(_ value: ConfigValue) throws {
         let error = try #require(throws: ZooKeeperError.self) { try read("server.tick", value) }
         #expect(error.code == .invalidArgument && "\(error)".contains("server.tick"))
     }
 
-    @Test(arguments: ["30", 30, 30.0] as [ConfigValue])
+    @Test(arguments: ["30", 30, 30.0, "30s", "30000ms", "0.5m"] as [ConfigValue])
     func timeoutIsReadFromAStringOrANumber(_ value: ConfigValue) throws {
         #expect(try read("session.timeout", value).sessionTimeout == .seconds(30))
         #expect(try read("request.timeout", value).requestTimeout == .seconds(30))

@@ -25,6 +25,7 @@ import ZooKeeperTestKit
         #expect(max(configuration.requestTimeout, configuration.connectTimeout) == .seconds(5000))
         #expect(try await warnings(configuration).map { $0.contains("\(name).timeout is 5000") } == [true])
         #expect(try await warnings(read(variable, "600")) == [])
+        #expect(try await warnings(read(variable, "20m")) == [])
         // A value that the application sets has an explicit unit.
         (configuration.requestTimeout, configuration.connectTimeout) = (.seconds(3600), .seconds(3600))
         #expect(try await warnings(configuration) == [])

@@ -23,12 +23,13 @@ struct ClientEnvironment: Sendable {
     var createRoot: RootCreator? = { configuration throws(ZooKeeperError) in
         try await ZooKeeperClient.createRoot(configuration)
     }
+    var logsSettings = true
 
     /// Returns an environment whose transports need no addresses, so the hosts in `servers` need not exist.
     static func inMemory(_ servers: ConnectString, makeTransport: @escaping @Sendable () -> any Transport) -> Self {
         Self(
             resolve: { servers.servers.contains($0) ? .init(addresses: [$0.description]) : HostResolver.resolve($0) },
-            checkTransport: { _ in }, makeTransport: { _ in makeTransport() }, createRoot: nil)
+            checkTransport: { _ in }, makeTransport: { _ in makeTransport() }, createRoot: nil, logsSettings: false)
     }
 
     private static func checkNetworkTransport(_ configuration: Configuration) throws(ZooKeeperError) {

@@ -95,7 +95,8 @@ final class DigestExchange: SASLExchange {
     func handleRejection() -> ConnectionFailure {
         .sasl(
             "the server rejected the SASL user name or password of '\(user)': check them against the server's JAAS "
-                + "configuration, and that the server allows DIGEST-MD5")
+                + "configuration, and that the server allows DIGEST-MD5"
+                + (PasswordFlaw(password.utf8).map { "; \($0)" } ?? ""))
     }
 
     private var failure: String { library.sasl_errdetail(connection).map { String(cString: $0) } ?? "unknown error" }

@@ -180,12 +180,9 @@ extension ZooKeeperClient {
     /// - Returns: Whether it was missing.
     /// - Throws: `ZooKeeperError` with the code `invalidACL` if `acl` would prevent every client from joining the
     ///   queue, or one of the errors common to all requests.
-    @discardableResult
-    func createQueue(
-        _ path: NodePath, data: [UInt8], mode: CreateMode = .persistent, acl: [ACL]
-    ) async throws(ZooKeeperError) -> Bool {
+    private func createQueue(_ path: NodePath, data: [UInt8], acl: [ACL]) async throws(ZooKeeperError) -> Bool {
         if let failure = acl.queueAccessFailure { throw failure.error(operation: "create", path: path) }
-        return try await createIfMissing(path, data: data, mode: mode, acl: acl)
+        return try await createIfMissing(path, data: data, mode: .persistent, acl: acl)
     }
 
     private func wrappingErrors<R>(_ body: () throws(ZooKeeperError) -> R) throws(LockError) -> R {

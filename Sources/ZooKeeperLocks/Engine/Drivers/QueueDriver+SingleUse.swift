@@ -9,7 +9,7 @@ extension QueueDriver {
     /// Creates the paths without waiting for the responses, unless another contender of the session is doing that.
     func createSingleUsePaths(_ entry: Entry) {
         guard ticket.reservation?.isOnlyCall(for: lockQueue.pathHash) == true,
-            configuration.acl.queueAccessFailure == nil
+            configuration.acl.queueAccessFailure == nil, entry.session.isKnownUsable(configuration.acl)
         else { return }
         if configuration.isWithinRecipe, let parent = path.parent {
             let request = Request.create(parent, data: [], mode: .container, acl: configuration.acl)

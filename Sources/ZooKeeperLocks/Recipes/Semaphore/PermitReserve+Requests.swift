@@ -12,7 +12,7 @@ extension PermitReserve {
             do throws(ZooKeeperError) {
                 // Read the version before the children, so that any later reservation makes the version check fail.
                 guard let (data, stat) = try await client.getIfExists(path) else {
-                    try await client.createQueue(path, data: ParentData.semaphore(total), mode: .container, acl: acl)
+                    try await client.ensureUsablePathExists(path, data: ParentData.semaphore(total), acl: acl)
                     continue
                 }
                 if data.isEmpty {

@@ -53,7 +53,9 @@ extension MachineDriver {
         guard let parent = configuration.keyedParent else { return completion(nil) }
         entry.session.ensureExists(parent, data: [], mode: .persistent, acl: configuration.acl, deadline: deadline) {
             // The servers check the permission first, so after `notAuthorized` the path may well exist.
-            guard case .failure(let failure) = $0, failure.code != .notAuthorized else { return completion(nil) }
+            guard case .failure(let failure) = $0, failure.code != .notAuthorized || failure.wasNeverSent else {
+                return completion(nil)
+            }
             completion(failure)
         }
     }

@@ -105,7 +105,7 @@ struct JobStore: Sendable {
                 guard error.code == .noNode else { throw error }
             }
             // Only now, because this needs a permission on the parent even if the path exists.
-            try await client.ensureExists(path, acl: chosen)
+            try await client.ensureUsablePathExists(path, data: [], acl: chosen)
         }
     }
 }

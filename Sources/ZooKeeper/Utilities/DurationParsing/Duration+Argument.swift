@@ -1,19 +1,12 @@
 extension Duration {
-    /// Creates a duration from a command-line argument such as `500ms`, `2s`, `1m30s`, `1h`, `1.5s` or `250us`. A
+    /// Creates a duration from an argument or a setting such as `500ms`, `2s`, `1m30s`, `1h`, `1.5s` or `250us`. A
     /// number without a unit means seconds.
-    ///
-    /// ```swift
-    /// struct Options: ParsableArguments {
-    ///     @Option(help: "How long to hold the lock.", transform: Duration.init(argument:))
-    ///     var hold = Duration.seconds(1)
-    /// }
-    /// ```
     ///
     /// The units are `d`, `h`, `m`, `s`, `ms`, `us` (or `µs`) and `ns`. Each may appear at most once, in order from
     /// largest to smallest. Only the last number may have a fraction.
     ///
     /// - Throws: ``InvalidDuration``, which describes the mistake and the expected format.
-    public init(argument text: String) throws(InvalidDuration) {
+    package init(argument text: String) throws(InvalidDuration) {
         guard !text.isEmpty else { throw InvalidDuration("it is empty") }
         guard !text.hasPrefix("-") else {
             throw InvalidDuration("it is negative", hint: "a duration must be zero or more")
@@ -49,9 +42,9 @@ extension Duration {
 }
 
 /// The error thrown when a string is not a valid duration.
-public struct InvalidDuration: Error, Hashable, Sendable, CustomStringConvertible {
+package struct InvalidDuration: Error, Hashable, Sendable, CustomStringConvertible {
     /// A description of the mistake, followed by a hint about the expected format.
-    public let description: String
+    package let description: String
 
     init(_ reason: String, hint: String = "use a value such as 500ms, 2s or 1m30s, or a number of seconds") {
         description = "\(reason); \(hint)"

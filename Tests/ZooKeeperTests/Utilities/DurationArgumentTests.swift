@@ -1,6 +1,6 @@
 import Testing
 
-@testable import _ZooKeeperToolArguments
+@testable import ZooKeeper
 
 struct DurationArgumentTests {
     @Test(

@@ -1,0 +1,28 @@
+import Logging
+
+extension ZooKeeperClient.Configuration {
+    /// Logs the settings without their secrets, so that an operator can see which variables have taken effect.
+    func logSettings() {
+        let level = behaviorVersion.settingsLogLevel
+        guard logger.logLevel <= level else { return }
+        let logins = credentials.map { $0.digestLogin.map { "digest as \($0.user)" } ?? $0.scheme }
+        let settings: [String: Any?] = [
+            "servers": try? validatedConnectString(),
+            "behavior.version": behaviorVersion,
+            "follow.reconfiguration": followsReconfiguration,
+            "session.timeout": sessionTimeout,
+            "request.timeout": requestTimeout,
+            "connect.timeout": connectTimeout,
+            "server.tick": tickTime,
+            "ephemeral.limit": maximumEphemeralBytes,
+            "waiting.limit": maximumWaitingCalls == .max ? "none" : maximumWaitingCalls?.description ?? "default",
+            "transport": try? ZooKeeperClient.TransportKind.select(transport),
+            "credentials": logins.isEmpty ? nil : logins.joined(separator: ", "),
+            "tls": tls.map { "\($0)" + ($0.verifiesHostName ? "" : ", without host name verification") },
+            "sasl": sasl,
+        ]
+        var metadata = Logger.Metadata()
+        for (key, value) in settings { metadata["zookeeper.\(key)"] = .string("\(value ?? "not set")".sanitized) }
+        logger.report(level, "starting a client", metadata: metadata)
+    }
+}

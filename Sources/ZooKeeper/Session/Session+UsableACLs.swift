@@ -1,0 +1,44 @@
+import _ZooKeeperMutex
+
+/// Keeps a session from creating a path under which it cannot create znodes. Such a path would keep its mistaken ACL, and
+/// the servers do not delete a container that has never had a child.
+extension Session {
+    private static let maximumUsableACLs = 64
+
+    /// Returns whether this session is known to have the `create` permission on a znode with this ACL.
+    package func isKnownUsable(_ acl: [ACL]) -> Bool {
+        acl.contains { $0.permissions.contains(.create) && ($0.scheme == "world" || $0.scheme == "auth") }
+            || core.withLock { $0.usableACLs.contains(acl) }
+    }
+
+    /// Submits a request that creates a path, unless its ACL denies this session the `create` permission. In that case,
+    /// the failure has `wasNeverSent` set.
+    func submitIfUsable(
+        _ request: Request, deadline: ContinuousClock.Instant, handler: @escaping @Sendable (RequestResult) -> Void
+    ) {
+        guard case .create(let path, _, _, let acl) = request, path != .root, !isKnownUsable(acl) else {
+            return submit(request, deadline: deadline, handler: handler)
+        }
+        // Only the servers know the session's identities. The check always fails, so the trial changes nothing.
+        let trial = Request.commit([
+            .create(path, data: [], mode: .persistent, acl: acl),
+            .create(path.appending(unchecked: "trial"), data: [], mode: .persistent, acl: acl),
+            .check(path, version: 1),
+        ])
+        submit(trial, deadline: deadline) { [self] result in
+            guard case .failure(var failure) = result else { return handler(.failure(.init(.internalInconsistency))) }
+            switch failure.failedOperation.take() {
+            case 1 where failure.code == .notAuthorized:
+                failure.wasNeverSent = true
+                failure.detail =
+                    "the permission 'create' is missing on \(path) with the requested ACL, so that path was not created; "
+                    + ZooKeeperError.Code.permissionRemedy
+                handler(.failure(failure))
+            case 1, 2:
+                core.withLock { $0.usableACLs = [acl] + $0.usableACLs.prefix(Self.maximumUsableACLs - 1) }
+                submit(request, deadline: deadline, handler: handler)
+            default: handler(.failure(failure))
+            }
+        }
+    }
+}
