@@ -70,6 +70,10 @@ extension Target.Dependency {
     static let logging = product(name: "Logging", package: "swift-log")
     static let argumentParser = product("ArgumentParser", of: "swift-argument-parser", with: "Tools")
     static let subprocess = product("Subprocess", of: "swift-subprocess", with: "Tools")
+    /// SwiftPM resolves only the packages that a product uses, so the portable subset must refer to these too.
+    static let linuxTools = [("ArgumentParser", "swift-argument-parser"), ("Subprocess", "swift-subprocess")].map {
+        product(name: $0, package: $1, condition: .when(platforms: [.linux], traits: ["Tools"]))
+    }
     static let nioCore = product("NIOCore", of: "swift-nio", with: "Tools")
     static let nioPosix = product("NIOPosix", of: "swift-nio", with: "Tools")
     static let nioTransport = [
@@ -156,7 +160,8 @@ let package = Package(
         ),
         .target(
             name: "ZooKeeperTestKit",
-            dependencies: ["_ZooKeeperMutex", "ZooKeeper", "ZooKeeperLocks"] + linuxOnly([.subprocess]),
+            dependencies: ["_ZooKeeperMutex", "ZooKeeper", "ZooKeeperLocks"]
+                + (isPortable ? Target.Dependency.linuxTools : [.subprocess]),
             exclude: needsLinux("RealServers"),
             swiftSettings: settings
         ),
