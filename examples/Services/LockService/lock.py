@@ -108,27 +108,34 @@ class Lock:
         path: str = "",
         body: bytes | None = None,
         timeout: float = 60,
+        until: float = math.inf,
     ) -> dict[str, Any]:
         """Send a request about the lock's claims, and return the JSON response.
 
         If an instance cannot serve it, the others are tried, each for `timeout`.
+        After the monotonic time `until`, each one gets only half a second.
         """
+
+        def send(endpoint: str) -> dict[str, Any]:
+            limit = min(timeout, max(0.5, until - time.monotonic()))
+            return self._send(endpoint, method, path, body, limit)
+
         *first, last = [self.claims] + [e for e in self._endpoints if e != self.claims]
         for endpoint in first:
             try:
-                return self._send(endpoint, method, path, body, timeout)
+                return send(endpoint)
             except _REQUEST_ERRORS as error:
                 status = getattr(error, "code", 500)
                 # An instance that is shutting down rejects new claims with 410.
-                if status < 500 and (path or status != 410):
+                if status < 500 and (method != "POST" or status != 410):
                     raise
-        return self._send(last, method, path, body, timeout)
+        return send(last)
 
     def _send(
         self, endpoint: str, method: str, path: str, body: bytes | None, timeout: float
     ) -> dict[str, Any]:
         request = urllib.request.Request(endpoint + path, body, method=method)
-        if path:
+        if path.startswith("/"):
             request.add_unredirected_header("Claim-Secret", self.secret)
         else:
             request.add_header("Content-Type", "application/json")
@@ -196,6 +203,9 @@ class Lock:
         deadline = time.monotonic() + self._timeout
         is_patient = len(self._endpoints) == 1 and deadline == math.inf
         limit = 60 if is_patient else _RESPONSE_TIMEOUT
+        until = deadline + _RESPONSE_TIMEOUT
+        # With a wait, an instance ends the claim if this client has moved on.
+        query = "" if is_patient else "?wait=0.2"
         # A claim outlasts a short poll at a silent instance, but not a long one.
         longest_poll = 20 if len(self._endpoints) == 1 else 4
         while True:
@@ -204,9 +214,9 @@ class Lock:
             try:
                 if self.path:
                     poll = f"{self.path}?wait={wait}"
-                    claim = self.ask("GET", poll, timeout=wait + limit)
+                    claim = self.ask("GET", poll, timeout=wait + limit, until=until)
                 else:
-                    claim = self.ask("POST", body=b"{}", timeout=limit)
+                    claim = self.ask("POST", query, b"{}", limit, until)
                     self.path, self.secret = "/" + claim["claim"], claim["secret"]
             except _REQUEST_ERRORS as error:
                 status = getattr(error, "code", None)
@@ -230,32 +240,33 @@ class Lock:
             if claim["state"] != "held" or give_up_at is None:
                 give_up_at = now + _RESTART_TIMEOUT
             if claim["state"] != "held":
-                self._time_left(deadline)
+                self._time_left(deadline, claim.get("ahead") and "the lock is busy")
                 continue
             # The promise counts from the request, so a long poll uses most of it up.
             if now - asked < claim["certainFor"] / 2:
                 return claim["token"], asked, claim["certainFor"]
-            if now >= give_up_at:
+            if now >= min(give_up_at, until):
                 raise TimeoutError(
                     f"lock {self.name!r} was granted, but each response took more than "
                     "half of the promised time: check the network and the service"
                 )
             time.sleep(0.01)
 
-    def _time_left(self, deadline: float, cause: Exception | None = None) -> float:
+    def _time_left(self, deadline: float, cause: object) -> float:
         """Return the seconds until `deadline`, or raise `TimeoutError` after it."""
         left = deadline - time.monotonic()
         if left > 0:
             return left
         raise TimeoutError(
             f"lock {self.name!r} was not granted within {self._timeout} s: "
-            f"{cause or 'other clients hold it or wait for it'}"
-        ) from cause
+            f"{cause or 'the service is waiting for ZooKeeper'}"
+        )
 
     def _release(self) -> None:
         try:
             if self.path:
-                self.ask("DELETE", self.path, timeout=5)
+                is_hurried = self._hold is None and self._timeout < math.inf
+                self.ask("DELETE", self.path, timeout=1 if is_hurried else 5)
         except _REQUEST_ERRORS as error:
             if not self.lost.is_set() and getattr(error, "code", None) not in _ENDED:
                 _log.warning(
@@ -340,7 +351,9 @@ class _Hold:
                     return
             asked = time.monotonic()
             try:
-                timeout = max(0.1, self._remaining() / len(self._lock._endpoints))
+                # Leave time for a second instance, in case the first one is silent.
+                attempts = min(2, len(self._lock._endpoints))
+                timeout = max(0.1, self._remaining() / attempts)
                 claim = self._lock.ask("GET", self._path, timeout=timeout)
                 deadline = asked + claim["certainFor"] - self._margin
             except (*_REQUEST_ERRORS, KeyError, TypeError) as error:

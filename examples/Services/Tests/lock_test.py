@@ -231,6 +231,12 @@ class LockTests(unittest.TestCase):
         lock = Lock("backup", self.service.url, timeout=0.2)
         self.assertRaises(TimeoutError, lock.__enter__)
 
+    def test_timeout_ends_the_wait_for_a_usable_promise(self) -> None:
+        self.service.reply = held(0)
+        lock, start = Lock("backup", self.service.url, timeout=0), time.monotonic()
+        self.assertRaises(TimeoutError, lock.__enter__)
+        self.assertLess(time.monotonic() - start, FOREVER)
+
     def test_invalid_arguments_are_rejected(self) -> None:
         self.assertRaises(ValueError, Lock, "backup", [])
         self.assertRaises(ValueError, Lock, "backup", timeout=-1)
