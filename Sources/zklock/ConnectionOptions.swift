@@ -72,6 +72,12 @@ struct ConnectionOptions: ParsableArguments {
         try serversSetting.map { try ServerList($0.text, in: $0.source).text }
     }
 
+    func warnAboutEmptyServerVariable() {
+        let variables = ["ZKLOCK_SERVERS", ServiceSettings.serversVariable]
+        guard serversSetting == nil, let name = Environment.firstEmpty(of: variables) else { return }
+        Zklock.printMessage("warning: \(name) is set but empty, so zklock uses \(Self.defaultServers)")
+    }
+
     func serviceSettings() throws -> ServiceSettings {
         guard serversSetting?.source == ServiceSettings.serversVariable else { return ServiceSettings() }
         return try .read(ServiceSettings.Group.allCases.filter { !overrides($0) })
@@ -100,11 +106,7 @@ struct ConnectionOptions: ParsableArguments {
         -> ZooKeeperClient.Configuration
     {
         var configuration = ZooKeeperClient.Configuration(servers: connectString)
-        if !isQuiet, serversSetting == nil,
-            let name = Environment.firstEmpty(of: ["ZKLOCK_SERVERS", ServiceSettings.serversVariable])
-        {
-            Zklock.printMessage("warning: \(name) is set but empty, so zklock uses \(Self.defaultServers)")
-        }
+        if !isQuiet { warnAboutEmptyServerVariable() }
         let service = try serviceSettings()
         configuration.sessionTimeout =
             self.sessionTimeout ?? [sessionTimeout, service.sessionTimeout].compactMap { $0 }.max()

@@ -76,7 +76,8 @@ struct ServerList {
             throw ValidationError("\(source): remove the user and password, and use ZKLOCK_AUTH or --auth-file")
         }
         let hosts = rest[..<root].unicodeScalars.split { $0 == "," || $0 == ";" || $0.isBlank }
-        text = hosts.map { Substring($0).withDefaultPort }.joined(separator: ",") + rest[root...].trimmed
+        let chroot = rest[root...].trimmed
+        text = hosts.map { Substring($0).withDefaultPort(before: chroot[...]) }.joined(separator: ",") + chroot
         do throws(ZooKeeperError) {
             try ZooKeeperClient.Configuration(servers: text).validate()
         } catch {

@@ -38,7 +38,7 @@ struct ConnectString: Hashable, Sendable {
         for item in text[..<slash].split(separator: ",") {
             let item = item.trimmed
             if item.isEmpty { continue }
-            switch ConnectString.server(requiresPorts ? item : item.withDefaultPort) {
+            switch ConnectString.server(requiresPorts ? item : item.withDefaultPort(before: text[slash...])) {
             case .success(let server): if !servers.contains(server) { servers.append(server) }
             case .failure(let error): throw invalid(error.reason)
             }
@@ -130,9 +130,12 @@ extension ConnectString: CustomStringConvertible {
 }
 
 extension Substring {
-    /// This server with ZooKeeper's default port, unless it has one. A number is a misplaced port, and not a host.
-    package var withDefaultPort: Substring {
-        (hasSuffix("]") || !contains(":")) && !allSatisfy(\.isASCIIDigit) ? self + ":2181" : self
+    /// Returns this server with ZooKeeper's default port, unless it has one.
+    ///
+    /// Two mistakes remain errors: a number is a misplaced port, and a chroot with a separator may hide further servers.
+    package func withDefaultPort(before chroot: Substring) -> Substring {
+        let isMistake = allSatisfy(\.isASCIIDigit) || chroot.trimmed.contains { ", ".contains($0) }
+        return (hasSuffix("]") || !contains(":")) && !isMistake ? self + ":2181" : self
     }
 
     fileprivate var trimmed: Substring {

@@ -40,6 +40,7 @@ struct DoctorCommand: AsyncParsableCommand {
 
     func run() async throws {
         var configuration = try connection.configuration(isQuiet: true)
+        connection.warnAboutEmptyServerVariable()
         configuration.connectTimeout = .seconds(5)
         var findings = Findings()
         checkLibrary(&findings)

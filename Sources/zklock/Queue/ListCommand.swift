@@ -47,7 +47,7 @@ struct ListCommand: AsyncParsableCommand {
 
     func run() async throws {
         var ((queue, search, jobs), note) = try await ZooKeeperClient.with(try connection.configuration()) {
-            (try await read($0), await noteIfMissing($0))
+            (try await read($0), json ? "" : await noteIfMissing($0))
         }
         if jobs.contains(where: { $0.path == path }) {
             queue.others.removeAll(where: QueueSnapshot.jobNodeNames.contains)

@@ -25,6 +25,7 @@ import ZooKeeperLocks
             (["run", "/x", "--"], "expected argument '-- <command> ...'"),
             (["elect", "--try", "/x", "--", "true"], "--try"), (["run", "--", "/x", "--", "true"], "path"),
             (["ls", "--servers", "zk1 2181"], "--servers: missing host"),
+            (["ls", "--servers", "zk1/shop,zk2"], "--servers: missing port"),
         ] {
             let ended = try await zklock.run(arguments)
             #expect(ended.status == 64, "\(arguments)")

@@ -156,8 +156,15 @@ import ZooKeeperTestKit
         Recipe(testDescription: "key under an existing path") {
             try await $0.keyedLock("/new", options: options($1)).withLock("a") { _ in }
         },
-        Recipe(testDescription: "scheduled job") { client, acl in
-            let job = try client.schedule("/new/a", every: .seconds(1), options: .init(acl: acl))
+        Recipe(testDescription: "many keys under an existing path") {
+            try await $0.keyedLock("/new", options: options($1)).withLocks((0..<40).map(String.init)) { _ in }
+        },
+        job(at: "/new/a"), job(at: "/new"),
+    ]
+
+    private static func job(at path: String) -> Recipe {
+        Recipe(testDescription: "scheduled job at \(path)") { client, acl in
+            let job = try client.schedule(path, every: .seconds(1), options: .init(acl: acl))
             let (runs, continuation) = AsyncThrowingStream.makeStream(of: Void.self)
             let instance = Task {
                 do { try await job.run { _, _ in continuation.finish() } } catch {
@@ -167,8 +174,8 @@ import ZooKeeperTestKit
             for try await _ in runs {}
             instance.cancel()
             await instance.value
-        },
-    ]
+        }
+    }
 
     @Test(arguments: recipes.dropLast(2) + otherRecipes, [[], [ACL.readable]])
     func mistypedACLLeavesNoPath(_ recipe: Recipe, others: [ACL]) async throws {

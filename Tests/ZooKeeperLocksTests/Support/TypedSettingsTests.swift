@@ -12,7 +12,9 @@ import ZooKeeperTestKit
         let configuration = ZooKeeperClient.Configuration.quiet("memory, [::1],other:2182")
         try await MemoryEnsemble().with(configuration.with(behavior: .v3)) { try await $0.updateServers("memory") }
         await expect(.invalidConnectString) { try await MemoryEnsemble().connect(configuration.with(behavior: .v2)) }
-        await expect(.invalidConnectString) { try await MemoryEnsemble().connect(.quiet("memory,2181")) }
+        for servers in ["memory,2181", "memory/shop,other"] {
+            await expect(.invalidConnectString) { try await MemoryEnsemble().connect(.quiet(servers)) }
+        }
     }
 
     @Test(arguments: [Version.v2, .v3]) func settingsAreLoggedOnceWithoutSecrets(version: Version) async throws {

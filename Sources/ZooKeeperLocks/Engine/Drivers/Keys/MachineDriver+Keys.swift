@@ -39,6 +39,7 @@ extension MachineDriver {
     /// Entering then takes one round trip whether or not the paths exist, and another client has almost no time to
     /// delete a path in between. If a path is missing nevertheless, the machine creates it again and reports any error.
     func createPathsAhead(_ entry: Entry) {
+        guard entry.session.isKnownUsable(configuration.acl) else { return }
         for path in paths {
             let request = Request.create(path, data: lockQueue.parentData, mode: .container, acl: configuration.acl)
             entry.session.submit(request, deadline: deadline, owner: entry) { _ in }

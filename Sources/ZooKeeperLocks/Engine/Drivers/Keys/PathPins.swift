@@ -29,7 +29,7 @@ final class PathPins: Sendable {
     ) {
         guard pins.withLock({ $0 != nil && $0?[path] == nil }) else { return completion(.success(())) }
         let (node, acl) = (path.appending(unchecked: "_p_" + RandomUUID.next()), lockQueue.configuration.acl)
-        if attempt > 1 {
+        if attempt > 1, session.isKnownUsable(acl) {
             let request = Request.create(path, data: ParentData.empty, mode: .container, acl: acl)
             session.submit(request, deadline: deadline) { _ in }
         }

@@ -98,6 +98,7 @@ struct JobStore: Sendable {
         }
         while true {
             do throws(ZooKeeperError) {
+                try await checkAccess(toNew: node(of: type), acl: chosen)
                 try await client.create(node(of: type), data: data, acl: chosen)
                 return true
             } catch {
@@ -106,6 +107,23 @@ struct JobStore: Sendable {
             }
             // Only now, because this needs a permission on the parent even if the path exists.
             try await client.ensureUsablePathExists(path, data: [], acl: chosen)
+        }
+    }
+
+    /// Throws if a znode with this ACL would lock this client out, and so make the job unusable until it is deleted.
+    private func checkAccess(toNew node: NodePath, acl: [ACL]) async throws(ZooKeeperError) {
+        guard acl != [.open] else { return }
+        // The last check always fails, so the trial changes nothing. Creating the znode reports any other failure.
+        var trial = Transaction()
+        trial.create(node, acl: acl)
+        trial.set(node, data: [])
+        trial.check(node, version: 0)
+        do throws(ZooKeeperError) {
+            _ = try await client.commit(trial)
+        } catch {
+            guard let failed = error.failedOperation else { throw error }
+            guard failed > 0, error.code == .notAuthorized else { return }
+            throw RequestFailure(.notAuthorized).error(operation: failed == 1 ? "set" : "get", path: node)
         }
     }
 }
