@@ -53,13 +53,14 @@ import ZooKeeper
         "zk1:2181,zk2:2181/app", "zk1:2181,zk2:2181/app\r\n", " zk1:2181, zk2:2181/app ", "zk1:2181;zk2:2181/app",
         "zk1:2181 zk2:2181/app", "zk1:2181\nzk2:2181\n/app", "zk://zk1:2181,zk2:2181/app",
         "ZooKeeper://zk1:2181,zk2:2181/app", "\u{FEFF}zk1:2181,zk2:2181/app", "\"zk1:2181,zk2:2181/app\"",
+        "zk1 zk2/app",
     ])
     func serverListVariantsAreNormalized(text: String) throws {
         #expect(try ServerList(text, in: "x").text == "zk1:2181,zk2:2181/app")
     }
 
     @Test(arguments: [
-        ("http://zk1:2181", "scheme"), ("zk1", "port"), ("zk1:99999", "99999"), ("", "empty"), ("/app", "no hosts"),
+        ("http://zk1:2181", "scheme"), ("zk1:", "port"), ("zk1:99999", "99999"), ("", "empty"), ("/app", "no hosts"),
         ("zk://me:secret@zk1:2181", "--auth-file"),
     ])
     func invalidServerListIsRejected(text: String, reason: String) throws {
