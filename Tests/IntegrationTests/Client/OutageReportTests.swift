@@ -39,8 +39,9 @@ import ZooKeeperTestKit
         }
         await client.close()
         await flushLog()
-        #expect(lines.all.count == 1, "\(lines.all)")
-        #expect(lines.all.allSatisfy { $0.hasPrefix("warning cannot connect") && $0.contains("Connection refused") })
+        let reports = lines.all.filter { !$0.hasPrefix("info starting a client") }
+        #expect(reports.count == 1, "\(reports)")
+        #expect(reports.allSatisfy { $0.hasPrefix("warning cannot connect") && $0.contains("Connection refused") })
     }
 
     @Test func temporaryRejectionsAreLoggedOnceAndExplainTimeouts() async throws {

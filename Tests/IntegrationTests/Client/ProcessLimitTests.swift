@@ -40,6 +40,9 @@ import ZooKeeperTestKit
                 }
                 #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000])
                 let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
+                while ProcessLimitTests.userTimeouts(toPort: peer.port).contains(0) {
+                    try await Task.sleep(for: .milliseconds(5))
+                }
                 #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000, 50_000])
                 async let closing: Void = alone.close()
                 await other.close()
@@ -137,7 +140,10 @@ import ZooKeeperTestKit
 
     /// Returns a client whose session has completed its handshake.
     private static func connectedSession(to servers: String) async throws -> ZooKeeperClient {
-        let client = try ZooKeeperClient(.quiet(servers))
+        var configuration = ZooKeeperClient.Configuration.quiet(servers)
+        // The peer responds to no request, and a probe would be another connection.
+        configuration.failsOverEarly = false
+        let client = try ZooKeeperClient(configuration)
         let session = try await client.keeper.session("test", until: .now + .seconds(60))
         let isConnected = Promise<Void>()
         let (_, link) = session.observe { if case .connected = $0 { isConnected.resolve(()) } }
