@@ -120,7 +120,7 @@ let package = Package(
                 ]
                     + defaultTransports)),
     ],
-    // Every platform declares the same dependencies, so that a `Package.resolved` from one is valid on the others.
+    // Every platform declares the same dependencies, so that a `Package.resolved` from macOS is valid on Linux.
     dependencies: [
         .package(url: "https://github.com/apple/swift-log", from: "1.11.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.8.0"),

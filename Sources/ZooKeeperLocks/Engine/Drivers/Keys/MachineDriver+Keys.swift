@@ -38,6 +38,7 @@ extension MachineDriver {
     ///
     /// Entering then takes one round trip whether or not the paths exist, and another client has almost no time to
     /// delete a path in between. If a path is missing nevertheless, the machine creates it again and reports any error.
+    /// That is also how the session first tries an ACL that it does not know to be usable.
     func createPathsAhead(_ entry: Entry) {
         guard entry.session.isKnownUsable(configuration.acl) else { return }
         for path in paths {
@@ -53,7 +54,8 @@ extension MachineDriver {
     func createKeyedParent(_ entry: Entry, completion: @escaping @Sendable (RequestFailure?) -> Void) {
         guard let parent = configuration.keyedParent else { return completion(nil) }
         entry.session.ensureExists(parent, data: [], mode: .persistent, acl: configuration.acl, deadline: deadline) {
-            // The servers check the permission first, so after `notAuthorized` the path may well exist.
+            // The servers check the permission first, so after `notAuthorized` the path may well exist. A create that
+            // was never sent had an unusable ACL instead.
             guard case .failure(let failure) = $0, failure.code != .notAuthorized || failure.wasNeverSent else {
                 return completion(nil)
             }
