@@ -67,7 +67,16 @@ extension ZooKeeperClient {
 
     /// Waits until the server that this client is connected to has caught up with the leader. The next read then sees
     /// everything that other clients wrote before this call.
+    ///
+    /// The call sends a transaction that changes nothing, because even a replaced leader responds to ZooKeeper's `sync`
+    /// request. It therefore costs as much as a write, but needs no permission, and `path` need not exist.
     public func sync(_ path: NodePath = .root) async throws(ZooKeeperError) {
-        _ = try await perform(.sync(path))
+        try await perform("sync", path, mayRepeat: true) { session, deadline -> Result<Void, RequestFailure> in
+            // A quorum agrees on a failed check as on any other write.
+            let result = await session.perform(.commit([.check(.root, version: nil)]), deadline: deadline)
+            guard case .failure(var failure) = result, !result.isResponse else { return .success(()) }
+            (failure.outcomeIsUnknown, failure.failedOperation) = (false, nil)
+            return .failure(failure)
+        }
     }
 }

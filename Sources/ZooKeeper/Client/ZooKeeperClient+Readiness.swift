@@ -4,7 +4,7 @@ extension ZooKeeperClient {
     /// Verifies that a quorum of the ensemble is reachable now, for example in a service's readiness probe.
     ///
     /// ``state`` stays `connected` for up to 2/3 of the session timeout after the servers stop responding, and a server
-    /// can respond to reads and to ``sync(_:)`` without a quorum. This method instead sends a transaction that a quorum
+    /// can respond to reads without a quorum. This method instead sends a transaction that a quorum
     /// must commit. The transaction only checks that the root or chroot exists, so it changes no znode and needs no
     /// permission. If the client is disconnected, the call waits for it to reconnect. After a long pause of the servers, it
     /// also waits until the session's lease is long enough to grant a lock.

@@ -129,11 +129,11 @@ import Testing
                 let (path, forwarder) = (try NodePath("/count"), try #require(other.keeper.currentSession))
                 try await client.create(path, data: [1])
                 let requests = Recorder<Request>()
-                // The write arrives just after the `sync` and the read that look for it.
+                // The write arrives just after the read that looks for it.
                 interceptor.setRule { request in
                     guard request.path == path else { return .forward }
                     requests.append(request)
-                    if requests.all.count == 5 {
+                    if requests.all.count == 4 {
                         forwarder.submit(requests.all[1], deadline: .now + .seconds(600)) { _ in }
                     }
                     return requests.all.count == 2 ? .lose : .forward
