@@ -166,6 +166,20 @@ extension FaultTests {
             }
         }
 
+        @Test(.toleratesSchedulingDelay(upTo: .milliseconds(300)))
+        func `Closing directly after a server update ends the session`() async throws {
+            try await withClients { proxy, _, direct in
+                for _ in 0..<20 {
+                    let client = try await ZooKeeperClient.connect(.quiet(proxy.connectString))
+                    let node = try await client.create(path, mode: .ephemeralSequential).path
+                    try await client.updateServers(direct.configuration.servers)
+                    await client.close()
+                    try await direct.sync()
+                    #expect(try await direct.exists(node) == nil)
+                }
+            }
+        }
+
         @Test func `A request frozen in transit is never executed if the connection is cut`() async throws {
             try await withClients { proxy, client, direct in
                 await proxy.freeze(.toServer, on: .open)

@@ -165,7 +165,9 @@ extension ZooKeeperClient {
         let mayRepeat = mayRepeat ?? request.isSafeToRetry
         return try await perform(request.operation, request.path, mayRepeat: mayRepeat) {
             session, deadline in
-            await session.performCounted(request, deadline: deadline)
+            if !mayRepeat { session.core.withLock { $0.unrepeatableWrites += 1 } }
+            defer { if !mayRepeat { session.core.withLock { $0.unrepeatableWrites -= 1 } } }
+            return await session.performCounted(request, deadline: deadline)
         }
     }
 

@@ -60,6 +60,8 @@ package final class Session: Sendable {
         var delegate: (any SessionDelegate)?
         /// The time from the submission of the most recently completed write until its response.
         var writeLatency: Duration?
+        /// The number of pending writes whose callers would get an unknown outcome if the connection ended.
+        var unrepeatableWrites = 0
         /// See ``Session/isKnownUsable(_:)``.
         var usableACLs: [[ACL]] = []
         /// The most recent temporary rejection by a server.
@@ -235,18 +237,17 @@ package final class Session: Sendable {
     /// Atomically checks `condition` and, if it is true, ends the session. Returns whether this call ended the session.
     func end(_ code: ZooKeeperError.Code, if condition: @Sendable (Core) -> Bool) -> Bool {
         let ended = core.withLock {
-            core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], awaitsReconnect: Bool)? in
+            core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], status: ConnectionStatus)? in
             if case .ended = core.connectionStatus { return nil }
             guard condition(core) else { return nil }
-            let awaitsReconnect = code == .closed && core.connectionStatus == .suspended
-            core.connectionStatus = .ended(code)
+            let status = exchange(&core.connectionStatus, with: .ended(code))
             core.silence.expectResponse(at: .now)
             if let sweep = core.sweep { TimerThread.shared.cancel(sweep.id) }
             core.sweep = nil
             if let timer = core.lease.timer { TimerThread.shared.cancel(timer.id) }
             core.lease.timer = nil
             core.parked = []
-            return (core.requests.removeAll(), core.watches.removeAll(), awaitsReconnect)
+            return (core.requests.removeAll(), core.watches.removeAll(), status)
         }
         guard let ended else { return false }
         core.withLock(\.shutdown)?.finished.resolve(())
@@ -256,7 +257,9 @@ package final class Session: Sendable {
         for entry in ended.requests { entry.completion(.failure(entry.details.failure(error))) }
         for handler in ended.watches { handler.notify(.failure(RequestFailure(code, detail: error.detail))) }
         DetachedThread.startOrBorrow("zk-close") { [self] in
-            if ended.awaitsReconnect { lateConnectionEvent.wait(atMost: .seconds(1)) }
+            // The transport reports only later that it has left its server.
+            let hasLeft = ended.status == .connected && transport.network.map { $0.connectedTarget == nil } == true
+            if code == .closed, ended.status == .suspended || hasLeft { lateConnectionEvent.wait(atMost: .seconds(1)) }
             transport.close()
             reference.session = nil
             closed.resolve(())

@@ -12,13 +12,16 @@ extension Session {
 
     package var leaseValidity: LeaseValidity { core.withLock { $0.lease.validity } }
 
-    /// The current silence, or `nil` if no request is waiting for a response on an established connection.
+    /// The current silence on an established connection, or `nil` if there is none or the session should wait it out.
     var silence: Silence? {
         core.withLock { core in
             guard core.connectionStatus == .connected else { return nil }
-            // A large write may still be crossing a slow link. Only a holder's lease is worth making it fail.
-            let isUploading = core.requests.mayFillWindow && core.requests.hasSentRequest(ofAtLeast: 128 << 10)
-            return isUploading && core.lease.grantCount == 0 ? nil : core.silence.start.map(core.lease.silence)
+            // Only a holder's lease is worth failing a write that the client cannot repeat, or a large one that may still
+            // be crossing a slow link.
+            let awaitsWrite =
+                core.unrepeatableWrites > 0
+                || core.requests.mayFillWindow && core.requests.hasSentRequest(ofAtLeast: 128 << 10)
+            return awaitsWrite && core.lease.grantCount == 0 ? nil : core.silence.start.map(core.lease.silence)
         }
     }
 

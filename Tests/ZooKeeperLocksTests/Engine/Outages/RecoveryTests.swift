@@ -16,16 +16,26 @@ import _ZooKeeperMutex
         await client.close()
     }
 
-    @Test func largeWriteIsNotInterruptedByAFailover() async throws {
+    @Test(arguments: [0, 500_000]) func writeOfAClientWithoutLocksIsNotInterruptedByAFailover(size: Int) async throws {
         let network = MemoryNetwork()
         let client = try await network.connect(network.configuration())
         network.stall([try #require(client.networkAddress)])
-        async let write = client.create("/large", data: [UInt8](repeating: 0, count: 500_000))
+        async let write = client.create("/large", data: [UInt8](repeating: 0, count: size))
         try await waitUntil { client.silence > .seconds(3) || network.transports.all.count > 1 }
         network.stall([])
         _ = try await write
         #expect(network.transports.all.count == 1)
         await client.close()
+    }
+
+    @Test func syncCommitsAWriteButNeedsNoPermissionAndIsRepeated() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            try await client.setACL([.digest(user: "other", password: "secret")], of: .root)
+            let writes = Counter()
+            interceptor.setRule { $0.isWrite && writes.add() == 1 ? .lose : .forward }
+            try await client.sync("/missing")
+            #expect(writes.value == 2)
+        }
     }
 
     /// Pauses all servers for longer than a lease can bridge, with a request in flight.
