@@ -1,5 +1,5 @@
 #if ServiceLifecycleSupport
-internal import ServiceLifecycle
+@_spi(TestKit) internal import ServiceLifecycle
 #endif
 
 /// Lets a task observe the graceful shutdown of the service that it runs in. Without the `ServiceLifecycleSupport`
@@ -13,6 +13,11 @@ package enum ServiceShutdown {
         false
         #endif
     }
+
+    #if ServiceLifecycleSupport
+    /// Whether the calling task runs in a service group, without which no graceful shutdown can reach it.
+    static var isPossible: Bool { TaskLocals.gracefulShutdownManager != nil }
+    #endif
 
     /// Runs `operation`, and calls `handler` if a graceful shutdown of the calling task's service is triggered in the
     /// meantime. If the shutdown has already begun, the handler is called immediately.

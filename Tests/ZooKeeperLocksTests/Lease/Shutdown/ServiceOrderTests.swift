@@ -8,7 +8,12 @@ import ZooKeeperTestKit
 
 @Suite(.lightweight) struct ServiceOrderTests {
     private struct Idle: Service {
-        func run() async throws { try await gracefulShutdown() }
+        var onStart: Promise<Void>?
+
+        func run() async throws {
+            onStart?.resolve(())
+            try await gracefulShutdown()
+        }
     }
 
     @Test(arguments: [false, true]) func groupThatListsTheClientLastLetsItsHoldersFinish(isJob: Bool) async throws {
@@ -28,6 +33,31 @@ import ZooKeeperTestKit
         for _ in 0..<200 { try await lease.proveHeld() }
         await lease.release()
         try await run.value
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func serviceOutsideTheGroupOfItsClientReturns(isJob: Bool, hasOwnGroup: Bool) async throws {
+        let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(hasOwnGroup ? 2 : 600))
+        let (client, started) = (try await MemoryEnsemble().connect(configuration), Promise<Void>())
+        let job = try client.schedule("/job", every: .seconds(1)).service { _, _ in started.resolve(()) }
+        let leader = try client.election("/leader").service {
+            started.resolve(())
+            return Idle()
+        }
+        let service: any Service = isJob ? job : leader
+        let own = ServiceGroup(
+            configuration: .init(
+                services: [.init(service: service, successTerminationBehavior: .ignore)], logger: configuration.logger))
+        let isRunning = Promise<Void>()
+        let group = ServiceGroup(services: [client, Idle(onStart: isRunning)], logger: configuration.logger)
+        try await within(.seconds(60)) {
+            async let outside: Void = hasOwnGroup ? own.run() : service.run()
+            async let inside: Void = group.run()
+            await started.value()
+            await isRunning.value()
+            await group.triggerGracefulShutdown()
+            _ = try await (inside, outside)
+        }
     }
 }
 #endif
