@@ -11,8 +11,8 @@ import ZooKeeperTestKit
         return tree.apply(LoggedChange(zxid: tree.lastZxid + 1, time: 0, session: 1, change: change)).result
     }
 
-    /// Observed on a 3.8.0 server whose log was edited to bring the counter near its maximum: sequence numbers do not
-    /// become negative, and the last one is reused.
+    /// Observed on a 3.8.0 server whose log was edited to bring the counter near its maximum: the stored counter
+    /// stops, so the last number is reused.
     @Test func maximumSequenceNumberIsReused() {
         var tree = DataTree()
         let parent = NodePath(unchecked: "/p")
@@ -27,6 +27,21 @@ import ZooKeeperTestKit
         #expect(second.code == .nodeExists)
         #expect(Self.created(Self.apply(.create("/p/m-", .persistentSequential), &tree)) == "/p/m-2147483647")
         #expect(tree.nodes[parent]?.childrenCreated == .max)
+    }
+
+    @Test func eachBurstRepeatsTheSameNegativeNumbers() {
+        var tree = DataTree()
+        _ = Self.apply(.create("/p"), &tree)
+        let last = TreeChange.create(NodePath(unchecked: "/p/x"), data: [], acl: [.open], .persistent, count: .max)
+        _ = tree.apply(LoggedChange(zxid: 2, time: 0, session: 1, change: last))
+        for prefix in ["/p/a-", "/p/b-"] {
+            let create = Transaction.Operation.create(
+                NodePath(unchecked: prefix), data: [], mode: .persistentSequential, acl: [.open])
+            let expected = ["2147483647", "-2147483648", "-2147483647"].map {
+                Transaction.Result.created(NodePath(unchecked: prefix + $0))
+            }
+            #expect((try? Self.apply(.commit([create, create, create]), &tree).get()) == .committed(expected))
+        }
     }
 
     private static func created(_ result: Result<Reply, TransportError>) -> String? {

@@ -38,6 +38,8 @@ struct MemoryState {
         model.clockOffset += milliseconds
     }
 
+    mutating func age(_ path: NodePath, to count: Int32) { model.age(path, to: count) }
+
     // MARK: Clients
 
     mutating func add(_ client: MemoryClient, as number: Int) {

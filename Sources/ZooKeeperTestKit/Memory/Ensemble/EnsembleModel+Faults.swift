@@ -1,5 +1,15 @@
+package import ZooKeeper
+
 /// Fault injection and recovery.
 extension EnsembleModel {
+    /// Makes an existing znode look as if it had already had `count` children.
+    package mutating func age(_ path: NodePath, to count: Int32) {
+        for member in members.keys {
+            members[member]?.tree.nodes[path]?.childrenCreated = count
+            withLeadership(of: member) { $0.prepared.nodes[path]?.childrenCreated = count }
+        }
+    }
+
     // MARK: The network between members
 
     /// Partitions two members from each other until ``heal()``. In-flight messages are held, not dropped.

@@ -50,7 +50,7 @@ extension EnsembleModel {
             leadership.lastProposed += 1
             let logged = LoggedChange(
                 zxid: leadership.lastProposed, time: date, session: session, change: change, origin: origin)
-            _ = leadership.prepared.apply(logged)
+            leadership.prepared.applyProposed(logged)
             leadership.outstanding.append(Leadership.Proposal(logged: logged, acknowledged: [leader]))
             return (logged, leadership.followers.keys.sorted())
         }
@@ -67,6 +67,7 @@ extension EnsembleModel {
         {
             let followers = withLeadership(of: leader) { leadership in
                 leadership.outstanding.removeFirst()
+                leadership.prepared.recordCommit(of: proposal.logged.zxid)
                 return leadership.followers.keys.sorted()
             }
             for follower in followers ?? [] { send(.commit(zxid: proposal.logged.zxid), from: leader, to: follower) }

@@ -43,13 +43,14 @@ extension DataTree {
         // The server treats the root as its own parent for this check.
         let parent = try node(path.parent ?? .root)
         try AccessControl.check(parent.acl, .create, identities)
+        let number = nextSequenceNumber(under: path.parent ?? .root)
         var path = path
         if mode.isSequential {
-            path = NodePath(unchecked: path.string + SequentialName.suffix(parent.childrenCreated))
+            path = NodePath(unchecked: path.string + SequentialName.suffix(number))
         }
         guard nodes[path] == nil else { throw .server(.nodeExists) }
         guard !parent.lifetime.isEphemeral else { throw .server(.noChildrenForEphemerals) }
-        return .create(path, data: data, acl: acl, lifetime, count: parent.childrenCreated &+ 1)
+        return .create(path, data: data, acl: acl, lifetime, count: number &+ 1)
     }
 
     private func delete(
@@ -91,7 +92,7 @@ extension DataTree {
                 let change = try tree.change(operation, session, identities)
                 changes.append(change)
                 if index < operations.count - 1 {
-                    _ = tree.apply(LoggedChange(zxid: lastZxid, time: 0, session: session, change: change))
+                    tree.applyProposed(LoggedChange(zxid: lastZxid, time: 0, session: session, change: change))
                 }
             } catch {
                 var failure = error

@@ -12,6 +12,13 @@ package struct DataTree: Hashable, Sendable {
     package internal(set) var sessions: [Int64: Int64] = [:]
     /// The zxid of the last applied change.
     package internal(set) var lastZxid: Int64 = 0
+    /// The next sequence number of each exhausted parent with uncommitted changes, and the zxid of the last of those.
+    private var overflows: [NodePath: Overflow] = [:]
+
+    private struct Overflow: Hashable, Sendable {
+        var next: Int32
+        var zxid: Int64
+    }
 
     /// Creates the tree of a new server, which contains the root and the reserved `/zookeeper` znodes.
     package init() {
@@ -31,6 +38,33 @@ package struct DataTree: Hashable, Sendable {
         let result = apply(logged.change, logged, &events)
         lastZxid = max(lastZxid, logged.zxid)
         return (result, events)
+    }
+
+    /// Applies a change that is not committed yet. Until it is, a leader counts past the maximum into negative numbers.
+    mutating func applyProposed(_ logged: LoggedChange) {
+        _ = apply(logged)
+        recordOverflows(of: logged.change, zxid: logged.zxid)
+    }
+
+    /// Returns to the stored counters of the parents whose changes are all committed.
+    mutating func recordCommit(of zxid: Int64) {
+        if !overflows.isEmpty { overflows = overflows.filter { $0.value.zxid > zxid } }
+    }
+
+    func nextSequenceNumber(under parent: NodePath) -> Int32 {
+        overflows[parent]?.next ?? nodes[parent]?.childrenCreated ?? 0
+    }
+
+    private mutating func recordOverflows(of change: TreeChange, zxid: Int64) {
+        switch change {
+        case .create(let path, _, _, _, let count) where count < 0:
+            overflows[path.parent ?? .root] = Overflow(next: count, zxid: zxid)
+        case .delete(let path) where !overflows.isEmpty:
+            overflows[path] = nil
+            overflows[path.parent ?? .root]?.zxid = zxid
+        case .transaction(let changes): for change in changes { recordOverflows(of: change, zxid: zxid) }
+        default: break
+        }
     }
 
     private mutating func apply(
@@ -94,9 +128,8 @@ package struct DataTree: Hashable, Sendable {
         nodes[path] = node
         if let parent = path.parent {
             nodes[parent]?.children.insert(path)
-            // The counter never decreases, because a member replaying its log may already have a newer value. As a
-            // result, the last sequence number, 2147483647, is reused indefinitely. This was observed on a 3.8.0
-            // server.
+            // The counter never decreases, because a member replaying its log may already have a newer value. It
+            // therefore stays at its maximum, as observed on 3.8.0 and 3.9.5.
             if let known = nodes[parent]?.childrenCreated, count > known {
                 nodes[parent]?.childrenCreated = count
                 nodes[parent]?.pzxid = node.czxid
