@@ -78,7 +78,7 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
         // Clean up in a separate task, because this one may have been cancelled.
         await Task { [path] in
             await bench.cleanUp()
-            if path == Self.defaultPath { try? await clients[0].delete(path) }
+            if path == Self.defaultPath { await clients[0].deleteIfUnused(path) }
         }.value
         if let error { throw error }
     }

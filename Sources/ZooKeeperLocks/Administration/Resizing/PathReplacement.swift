@@ -29,7 +29,7 @@ struct PathReplacement: Sendable {
     ///
     /// - Throws: ``LockError/lost(_:_:token:)`` if the lease is lost; ``LockError/cancelled(_:)``;
     ///   ``LockError/timedOut(_:ahead:holder:)`` after `deadline`; ``LockError/session(_:)``, with `notEmpty` if the
-    ///   path has children that are not contenders.
+    ///   path has an application's data, or children that are not contenders.
     func run(by deadline: ContinuousClock.Instant?) async throws(LockError) {
         var raisesVersion = true
         while true {
@@ -99,8 +99,12 @@ struct PathReplacement: Sendable {
 
     /// - Parameter raisesVersion: Whether to give the new path a data version that the old path never had.
     private func transaction(raisesVersion: Bool) async throws(ZooKeeperError) -> Transaction {
-        let (acl, stat) = try await client.acl(of: path)
+        let acl = try await client.acl(of: path).acl
         try acl.checkHashes(of: path)
+        let (old, stat) = try await client.get(path)
+        guard old == ParentData(old).permits.map(ParentData.semaphore) ?? StripeLayout(old)?.data else {
+            throw Self.foreignData(at: path)
+        }
         var transaction = Transaction()
         // If our lease has been lost, the transaction must fail, because other contenders may hold the lock by now.
         for node in lease.contender.nodes { transaction.check(node) }
@@ -108,20 +112,19 @@ struct PathReplacement: Sendable {
         let names = try await client.children(path)
         let stripes = names.filter { StripeLayout.isStripe($0) }
         try delete(names.filter { !StripeLayout.isStripe($0) }, in: path, &transaction)
-        for (stripe, names) in try await contents(of: stripes.map { path.appending(unchecked: $0) }) {
-            try delete(names, in: stripe, &transaction)
-            transaction.delete(stripe)
+        for stripe in try await contents(of: stripes.map { path.appending(unchecked: $0) }) {
+            try delete(stripe.names, in: stripe.path, &transaction)
+            transaction.delete(stripe.path, version: stripe.version)
         }
         transaction.delete(path, version: stat.version)
-        // Make the path persistent so that the number survives long periods of disuse.
-        transaction.create(path, data: data, mode: .persistent, acl: acl)
-        // A client that reserves permits under the old number, or initializes an empty path, makes its write
-        // conditional on the version that it read. The new path must therefore not reuse a version. This takes few
-        // operations, because the path is rarely written.
-        if raisesVersion, stat.version < 1000 {
-            for _ in 0...stat.version { transaction.set(path, data: data) }
-        }
+        transaction.recreate(path, data: data, acl: acl, after: raisesVersion ? stat.version : nil)
         return transaction
+    }
+
+    private static func foreignData(at path: NodePath) -> ZooKeeperError {
+        ZooKeeperError(
+            .notEmpty, operation: "change", path: path,
+            detail: "the znode contains an application's data and was not replaced; move that data, then try again")
     }
 
     /// Adds the deletion of all contenders in `queue`, the last contender first.
@@ -142,39 +145,38 @@ struct PathReplacement: Sendable {
         }
     }
 
-    private struct Content: Sendable {
-        var stripe: NodePath
-        var names: Result<[String], ZooKeeperError>
+    private struct Stripe: Sendable {
+        var path: NodePath
+        var version: Int32
+        var names: [String]
     }
 
-    /// Lists all stripes concurrently, to minimize the time in which contenders can join or leave.
-    private func contents(of stripes: [NodePath]) async throws(ZooKeeperError) -> [(NodePath, [String])] {
+    private struct Content: Sendable {
+        var stripe: Result<Stripe?, ZooKeeperError>
+    }
+
+    private func readStripe(_ path: NodePath) async throws(ZooKeeperError) -> Stripe? {
+        guard let (data, stat) = try await client.getIfExists(path) else { return nil }
+        guard data.isEmpty || ParentData(data).isDisposable(data) else { throw Self.foreignData(at: path) }
+        return Stripe(path: path, version: stat.version, names: try await client.childrenIfExists(path) ?? [])
+    }
+
+    /// Reads all stripes concurrently, to minimize the time in which contenders can join or leave.
+    private func contents(of stripes: [NodePath]) async throws(ZooKeeperError) -> [Stripe] {
         let contents = await withTaskGroup(of: Content.self) { group in
             for stripe in stripes {
                 group.addTask {
                     do throws(ZooKeeperError) {
-                        return Content(stripe: stripe, names: .success(try await client.childrenIfExists(stripe) ?? []))
+                        return Content(stripe: .success(try await readStripe(stripe)))
                     } catch {
-                        return Content(stripe: stripe, names: .failure(error))
+                        return Content(stripe: .failure(error))
                     }
                 }
             }
             return await group.reduce(into: [Content]()) { $0.append($1) }
         }
-        var all: [(NodePath, [String])] = []
-        for content in contents { all.append((content.stripe, try content.names.get())) }
+        var all: [Stripe] = []
+        for content in contents { if let stripe = try content.stripe.get() { all.append(stripe) } }
         return all
-    }
-}
-
-extension [ACL] {
-    /// Checks that this ACL, as read from `path`, can be applied to another znode.
-    ///
-    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the server masked the password hashes, which it does
-    ///   for sessions without the `admin` permission.
-    func checkHashes(of path: NodePath) throws(ZooKeeperError) {
-        guard contains(where: { $0.scheme == "digest" && $0.id.hasSuffix(":x") }) else { return }
-        throw RequestFailure(.notAuthorized).requiringPermission("admin", on: path).error(
-            operation: "get ACL", path: path)
     }
 }

@@ -25,7 +25,7 @@ extension QueueDriver {
     func deleteWithPath(_ name: String, _ entry: Entry) {
         let node = node(name)
         let finish: @Sendable (RequestResult) -> Void = { entry.post(.deleted(name: name, $0.map { _ in })) }
-        entry.session.submit(.commit([.delete(node, version: nil), .delete(path, version: nil)]), deadline: deadline) {
+        entry.session.submit(.commit([.delete(node, version: nil), .delete(path, version: 0)]), deadline: deadline) {
             [self] result in
             guard case .failure(let failure) = result, failure.failedOperation == 1 else { return finish(result) }
             entry.session.submit(.delete(node, version: nil), deadline: deadline, handler: finish)

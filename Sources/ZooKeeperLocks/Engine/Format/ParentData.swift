@@ -1,14 +1,13 @@
 /// The data of a lock's parent znode. If this library wrote the data, it uses it to record the last head. Any other
 /// data is left untouched.
 ///
-/// Data written by this library has `zookeeper-locks` in its first line. A contender that finds other data never writes
-/// to the parent. However, it checks the data only once, while waiting, so it may overwrite data that another client
-/// stores later. Do not store application data in a lock path that this library created.
+/// Data written by this library has `zookeeper-locks` in its first line. Every write and deletion of the parent is
+/// conditional on a version at which it had no other data.
 enum ParentData: Hashable, Sendable {
     case foreign
     /// Data that this library has written.
     ///
-    /// `lastHead` is the last contender that had to wait for the lock, held it and then released it. That contender and
+    /// `lastHead` is the last holder that recorded its release. That contender and
     /// all contenders ahead of it have left the queue. `permits` is the number of permits if the path belongs to a
     /// semaphore.
     case ours(lastHead: ContenderName?, permits: Int? = nil)
@@ -21,6 +20,21 @@ enum ParentData: Hashable, Sendable {
     static func recording(_ head: String) -> [UInt8] { Array("\(mark)\nhead \(head)\n".utf8) }
 
     static func semaphore(_ permits: Int) -> [UInt8] { Array("\(mark)\npermits \(permits)\n".utf8) }
+
+    /// Returns whether `data`, from which this value was parsed, has nothing but a lock's own records. Only such data may
+    /// be overwritten or deleted.
+    func isDisposable(_ data: [UInt8]) -> Bool {
+        guard case .ours(let lastHead, _) = self else { return false }
+        return data.count == Self.empty.count + (lastHead.map { Self.head.count + $0.string.utf8.count + 1 } ?? 0)
+    }
+
+    /// Returns `data` without the last head, whose sequence number would be misleading in a new path.
+    static func removingLastHead(from data: [UInt8]) -> [UInt8] {
+        guard case .ours(let lastHead?, _) = ParentData(data) else { return data }
+        let (line, newline) = (head + lastHead.string.utf8, UInt8(ascii: "\n"))
+        let lines = data.split(separator: newline, omittingEmptySubsequences: false)
+        return Array(lines.filter { !$0.elementsEqual(line) }.joined(separator: [newline]))
+    }
 
     /// The number of permits if the path belongs to a semaphore.
     var permits: Int? { if case .ours(_, let permits) = self { permits } else { nil } }

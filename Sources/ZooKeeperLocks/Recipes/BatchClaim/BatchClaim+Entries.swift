@@ -71,6 +71,8 @@ extension BatchClaim {
     /// Use this method if you have abandoned the item, or know that its owner finished the work but exited before
     /// releasing it. Otherwise, the record remains until a worker claims the item and releases it cleanly.
     ///
+    /// If the client may delete the record but not read it, its data is not checked first.
+    ///
     /// - Returns: `false` if a worker holds the item.
     /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if `item` is not a valid name
     ///   or its record contains another application's data, or one of the errors common to all requests.

@@ -28,7 +28,7 @@ extension ZooKeeperClient {
 /// One call of `removeRunOnceResults`.
 struct ResultRemoval: Sendable {
     private struct Deletion: Sendable {
-        var operations: [(path: NodePath, version: Int32?)]
+        var operations: [(path: NodePath, version: Int32)]
         var hasResult: Bool
     }
 
@@ -109,8 +109,13 @@ struct ResultRemoval: Sendable {
         }
         guard let folder = try await client.exists(path), folder.dataLength == 0 else { return nil }
         switch Int(folder.numChildren) - deletion.operations.count {
-        case 0: break
-        case 1: deletion.operations.append((path.appending(unchecked: RunOnce.lockName), nil))
+        case 0 where deletion.hasResult: break
+        case 1:
+            let lock = path.appending(unchecked: RunOnce.lockName)
+            guard let (data, stat) = try await client.getIfExists(lock), stat.ephemeralOwner == 0,
+                ParentData(data).isDisposable(data) || data.isEmpty && deletion.hasResult
+            else { return nil }
+            deletion.operations.append((lock, stat.version))
         default: return nil
         }
         deletion.operations.append((path, folder.version))

@@ -121,7 +121,7 @@ extension RunOnce {
                     if case .value(let bytes) = kind, found.record?.kind == .invalidated,
                         client.behavior.acceptsSupersededResults
                     {
-                        await offerToWaiters(.superseded(bytes, basis: snapshot.zxid), lease)
+                        await offerToWaiters(.superseded(bytes, basis: snapshot.zxid), replacing: found, lease)
                     }
                     return found.record?.run == run
                 default:
@@ -136,12 +136,24 @@ extension RunOnce {
         }
     }
 
-    /// Makes one attempt to replace an invalidation. If that fails, the waiters compute the result themselves.
-    private func offerToWaiters(_ kind: RunOnceRecord.Kind, _ lease: Lease) async {
-        var transaction = Transaction()
-        transaction.set(
-            result, data: RunOnceRecord(kind, run: RandomUUID.next(), owner: .current(label: options.label)).data)
-        _ = try? await client.commit(lease.guard(transaction))
+    /// Makes a few attempts to replace an invalidation. If they fail, the waiters compute the result themselves.
+    private func offerToWaiters(_ kind: RunOnceRecord.Kind, replacing invalidation: RunOnceSnapshot, _ lease: Lease)
+        async
+    {
+        let record = RunOnceRecord(kind, run: RandomUUID.next(), owner: .current(label: options.label)).data
+        var version = invalidation.version
+        for _ in 0..<8 {
+            var transaction = Transaction()
+            transaction.set(result, data: record, version: version)
+            do throws(ZooKeeperError) {
+                try await client.commit(lease.guard(transaction))
+                return
+            } catch {
+                guard error.code == .badVersion, let found = try? await readResult(), found.record?.kind == .invalidated
+                else { return }
+                version = found.version
+            }
+        }
     }
 
     /// Behaves like ``value(timeout:isolation:file:line:_:)``, but stores the result as JSON and returns the decoded

@@ -73,7 +73,8 @@ import ZooKeeperTestKit
     @Test func pathsOfACallThatNeverJoinedTheQueueAreRemoved() async throws {
         try await InterceptedEnsemble().with { client, _ in
             for path in ["abandoned/lock", "has-child/lock", "has-child/notes", "empty"] {
-                try await client.ensureExists("/keys/\(path)")
+                let data = path.hasSuffix("lock") ? ParentData.empty : []
+                try await client.ensureUsablePathExists(NodePath("/keys/\(path)"), data: data, acl: [.open])
             }
             let lease = try await client.lock("/keys/held/lock").acquire()
             try await client.removeRunOnceResults(under: "/keys", olderThan: .seconds(3600))

@@ -186,8 +186,7 @@ struct KeyTable: Sendable {
     /// Returns the request that deletes an inspected path, or `nil` unless it is the empty queue of a lock.
     static func deletion(of path: NodePath, after result: RequestResult) -> Request? {
         guard case .success(.data(let data, let stat)) = result, stat.numChildren == 0,
-            case .ours(let lastHead, _) = ParentData(data),
-            data == lastHead.map({ ParentData.recording($0.string) }) ?? ParentData.empty
+            ParentData(data).isDisposable(data)
         else { return nil }
         return .delete(path, version: stat.version)
     }
