@@ -24,7 +24,7 @@ extension SimulationTests {
                 "\(profile.rawValue): \(summary.schedules) schedules, \(summary.grants) grants (\(summary.grantsWithoutList) without a listing),",
                 "\(summary.watchesJoined) watches shared, \(summary.sessionsEnded) sessions lost,",
                 "\(summary.grantsPostponedAfterGap) grants postponed after a long gap,",
-                "\(summary.reconnectsAfterGap) reconnects for a new lease,",
+                "\(summary.reconnectsAfterGap) reconnects for a new lease, \(summary.renewals) paths renewed,",
                 summary.outsideGuarantee > 0
                     ? "\(summary.outsideGuarantee) provisional leases that did not survive a stall," : "",
                 "\(summary.failures.count) violations, \(ContinuousClock.now - start)")
@@ -40,6 +40,7 @@ extension SimulationTests {
             #expect(summary.outsideGuarantee <= 1 + summary.schedules / 1000)
             // A single schedule need not reach the situations below.
             if Budget.isQuick { return }
+            if profile == .oldPath { #expect(summary.renewals > summary.schedules / 3) }
             if profile == .shared { #expect(summary.watchesJoined > summary.schedules) }
             if profile == .alone { #expect(summary.grantsWithoutList > summary.schedules) }
             for situation in FailoverSituation.allCases where profile == .failover {

@@ -109,8 +109,8 @@ extension ZooKeeperError {
         /// The C client could not be initialized, or a server's response does not match the request.
         public static let internalInconsistency = Code(kind: .internalInconsistency)
 
-        /// The parent znode has exhausted the sequence numbers for its children. Depending on their version, servers
-        /// then either repeat the last number indefinitely or continue with negative numbers.
+        /// The parent znode has exhausted the sequence numbers for its children. A lock call fails with this code if
+        /// the client cannot renew its path.
         public static let sequenceExhausted = Code(kind: .sequenceExhausted)
 
         /// Returns a code for a server or C client error that has no named constant.

@@ -5,7 +5,7 @@
 /// seen. (Martin Kleppmann, "How to do distributed locking", 2016.)
 ///
 /// The token is the `czxid` of the holder's znode, which is the ID of the transaction that created it. Tokens keep
-/// increasing even if the lock's path is deleted, the ensemble elects a new leader or the sequence number wraps around.
+/// increasing even if the lock's path is deleted or renewed, or the ensemble elects a new leader.
 /// They decrease only if the ensemble's data is wiped or restored from an older backup.
 ///
 /// If the tasks of a process take turns (``DistributedLock/Fairness/perProcess(maxConsecutive:linger:)``), many grants

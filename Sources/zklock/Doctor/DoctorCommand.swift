@@ -22,7 +22,8 @@ struct DoctorCommand: AsyncParsableCommand {
             from the servers' syncLimit and the time that it takes to open a session.
 
             It searches up to \(DeadlockCheck.maximumZnodes) znodes under the path, or under / if no path is given, and \
-            warns about each deadlock. `zklock deadlocks` has no such limit.
+            warns about each deadlock, and each path that has used half of its sequence numbers. `zklock deadlocks` has \
+            no such limit.
 
             With TLS, it also reports when the servers' and the client's certificates expire, and warns if less than \
             30 days remain. If the client authenticates, it prints the identities that the servers see, for use in ACLs.
@@ -59,6 +60,7 @@ struct DoctorCommand: AsyncParsableCommand {
             }
             await checkLock(client, &findings)
             await checkContainers(client, &findings)
+            for finding in await PathAgeCheck.findings(under: path ?? .root, client) { findings.add(finding) }
             for finding in await DeadlockCheck.findings(under: path ?? .root, client, connection) {
                 findings.add(finding)
             }
@@ -263,8 +265,8 @@ struct DoctorCommand: AsyncParsableCommand {
             )
             // These are container znodes, so the servers remove them if the deletes fail. If another client does need
             // them, recreating them takes three requests.
-            try? await client.delete(lockPath)
-            if path == nil { try? await client.delete(root) }
+            await client.deleteIfUnused(lockPath)
+            if path == nil { await client.deleteIfUnused(root) }
         } catch {
             findings.failure("cannot acquire a lock at \(lockPath): \(error)", Remedy.text(for: error) ?? "see above")
         }

@@ -40,7 +40,7 @@ extension GroupWorld {
         case .discard(let name):
             contenders[id].emptiesThrough = nil
             let request = Request.delete(path.appending(unchecked: name), version: nil)
-            clients[client].requests.append((request, .contender(id, .delete(name, recording: false))))
+            clients[client].requests.append((request, .contender(id, .delete(name))))
         case .yield(let own):
             for other in contenders.indices
             where contenders[other].client == client && contenders[other].machine.awaited == own.name {

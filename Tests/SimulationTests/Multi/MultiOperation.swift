@@ -86,7 +86,7 @@ enum GroupRequest: Hashable, Sendable {
     case readCzxid(MultiLockMachine.Node, step: Int)
     case flush(step: Int)
     case verify([MultiLockMachine.Node], step: Int)
-    case removeAll([MultiLockMachine.Node], recording: [Int])
+    case removeAll([MultiLockMachine.Node], recording: [Int: Int32])
 
     func request(on paths: [NodePath], acl: [ACL]) -> Request {
         func single(_ request: QueueMachine.QueueRequest, _ queue: Int) -> Request {

@@ -37,6 +37,7 @@ struct InvariantChecker {
     /// The number of watches that were shared instead of requested.
     var watchesJoined = 0
     var sessionsEnded = 0
+    var renewals = 0
     /// How often each situation has occurred.
     var situations: [FailoverSituation: Int] = [:]
     /// The name prefixes of the create requests that contenders have abandoned.
@@ -116,6 +117,10 @@ extension World {
             checker.deletions[name] = tree.lastZxid
             checker.deletedAt[name] = now
             note("\(name) was deleted")
+            guard parent?.czxid == tree.lastZxid, !checker.deletedExternally.contains(name) else { continue }
+            for holder in contenders where holder.isInBody && !holder.isLost && holder.own?.name == name {
+                checker.report("a renewal has removed the holder c\(holder.number)")
+            }
         }
     }
 

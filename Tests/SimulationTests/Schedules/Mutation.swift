@@ -12,7 +12,7 @@ enum Mutation: String, CaseIterable, Sendable {
     case grantFromBeforeTheReconnect
     case adoptTheOldSessionsNode
     case syncAsRecoveryFlush
-    case stringOrderAtTheWrap
+    case grantOnARepeatedNumber
     case cleanUpDroppedOnCancellation
     case dataChangeGrants
     case releaseRecordOfANonHead
@@ -47,7 +47,7 @@ enum Mutation: String, CaseIterable, Sendable {
             rules.queue.adoptsNodesOfOldSessions = true
             rules.reusesUUID = true
         case .syncAsRecoveryFlush: rules.syncsForFlush = true
-        case .stringOrderAtTheWrap: rules.queue.sortsSequenceNumbersAsText = true
+        case .grantOnARepeatedNumber: rules.queue.trustsNegativeNumbers = true
         case .cleanUpDroppedOnCancellation: rules.queue.skipsCleanup = true
         case .dataChangeGrants: rules.queue.grantsOnAnyEvent = true
         case .releaseRecordOfANonHead: rules.queue.recordsWaiterAsLastHead = true
@@ -130,7 +130,9 @@ enum Mutation: String, CaseIterable, Sendable {
         case .lateCreateCheckedOnce, .lateHandshakeUnnoticed:
             setting.addForwardingStalls()
             setting.meanHoldTime = 50
-        case .stringOrderAtTheWrap: setting.firstSequence = -4
+        case .grantOnARepeatedNumber:
+            (setting.contenders, setting.clients, setting.meanArrivalTime) = (20, 20, 400)
+            (setting.firstSequence, setting.meanHoldTime) = (.max, 1000)
         case .dataChangeGrants: setting.externalWrites = 300
         case .releaseRecordOfANonHead:
             setting.timeoutPercent = 60
@@ -190,20 +192,21 @@ enum Mutation: String, CaseIterable, Sendable {
     /// A seed that exposes the bug. A debug build tries no other seed.
     var knownSeed: UInt64 {
         switch self {
-        case .confirmedLeaseFromOneWrite: 103
+        case .confirmedLeaseFromOneWrite: 12
         case .replyTimeInsteadOfStart: 3
-        case .noRelayAllowance: 71
-        case .grantFromBeforeTheReconnect: 68
-        case .adoptTheOldSessionsNode: 60
+        case .noRelayAllowance: 63
+        case .grantOnAnyDeletionOfThePredecessor: 2
+        case .grantFromBeforeTheReconnect: 58
+        case .adoptTheOldSessionsNode: 146
         case .syncAsRecoveryFlush: 304
         case .releaseRecordOfANonHead: 6
         case .newUUIDOnRetry: 3
         case .ownNodeNotChecked: 2
         case .downgradeInTwoSteps: 2
-        case .vacancyOfAnotherParent: 178
+        case .vacancyOfAnotherParent: 29
         case .vacancyBehindOtherReaders: 60
         case .vacancyFromBeforeTheReconnect: 11
-        case .watchJoinedTooEarly: 89
+        case .watchJoinedTooEarly: 13
         case .lateCreateCheckedOnce: 4
         case .lateHandshakeUnnoticed: 3
         default: 1

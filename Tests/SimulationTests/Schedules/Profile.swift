@@ -12,8 +12,8 @@ enum Profile: String, CaseIterable, Sendable {
     case shared
     /// An external client deletes or overwrites contender znodes and removes the lock path.
     case interference
-    /// Sequence numbers start below zero and pass through it.
-    case wrap
+    /// The path reaches the point of renewal, or the end of its sequence numbers.
+    case oldPath
     /// Clients treat their sessions as expired while the sessions are still alive.
     case abandoned
     /// Readers and writers, some of which downgrade.
@@ -75,9 +75,14 @@ enum Profile: String, CaseIterable, Sendable {
             setting.externalWrites = 600
             setting.pathRemovals = 500
             if often { setting.breaks = 1500 }
-        case .wrap:
-            setting.firstSequence = -4
-            setting.breaks = 1500
+        case .oldPath:
+            if random.chance(30) { setting.recipe = .readWrite(writers: 40, downgrades: 40) }
+            if random.chance(30) { setting.recipe = .semaphore(permits: 3, most: 2) }
+            if often {
+                (setting.contenders, setting.meanIdleTime, setting.meanHoldTime) = (setting.contenders + 20, 50, 100)
+            }
+            if random.chance(25) { setting.addForwardingStalls() } else { setting.addFaults(&random) }
+            setting.age(&random)
         case .abandoned:
             setting.abandonments = 2000
             setting.breaks = 1000
@@ -128,7 +133,7 @@ enum Profile: String, CaseIterable, Sendable {
             if random.chance(20) { setting.freezes = 3000 }
             if random.chance(20) { setting.abandonments = 3000 }
             if random.chance(20) { setting.throttled = 2 }
-            if random.chance(20) { setting.firstSequence = -4 }
+            if random.chance(20) { setting.age(&random) }
             if random.chance(20) { (setting.crashes, setting.elections) = (10_000, 10_000) }
         }
         return setting
@@ -136,6 +141,12 @@ enum Profile: String, CaseIterable, Sendable {
 }
 
 extension Setting {
+    fileprivate mutating func age(_ random: inout SplitMix) {
+        firstSequence = (random.chance(50) ? 1 << 30 : .max) - Int32(random.below(6))
+        // A renewal delays readers and requests for permits.
+        maxGrantDelay = nil
+    }
+
     /// Stalls followers while contenders arrive. Messages are fast, so that clients leave only servers with a fault.
     mutating func addForwardingStalls() {
         forwardingStalls = 400
@@ -159,7 +170,7 @@ extension Setting {
             elections = 20_000
             crashes = 20_000
         }
-        if random.chance(20) { firstSequence = -4 }
+        if random.chance(20) { age(&random) }
         if random.chance(20) { throttled = 2 }
         if random.chance(30) { clients = max(1, contenders / 3) }
     }

@@ -15,6 +15,7 @@ struct ScheduleRunner: Sendable {
         /// The number of schedules that ended early because a provisional lease did not survive a stall.
         var outsideGuarantee = 0
         var sessionsEnded = 0
+        var renewals = 0
         var situations: [FailoverSituation: Int] = [:]
         var failures: [Failure] = []
 
@@ -27,6 +28,7 @@ struct ScheduleRunner: Sendable {
             watchesJoined += other.watchesJoined
             outsideGuarantee += other.outsideGuarantee
             sessionsEnded += other.sessionsEnded
+            renewals += other.renewals
             situations.merge(other.situations, uniquingKeysWith: +)
             failures += other.failures
         }
@@ -55,6 +57,7 @@ struct ScheduleRunner: Sendable {
             world.run()
             summary.schedules += 1
             summary.grants += world.checker.grants
+            summary.renewals += world.checker.renewals
             summary.grantsWithoutList += world.checker.grantsWithoutList
             summary.grantsPostponedAfterGap += world.checker.grantsPostponedAfterGap
             summary.reconnectsAfterGap += world.checker.reconnectsAfterGap

@@ -130,6 +130,12 @@ extension World {
         checkAction(number, action)
         let client = contenders[number].client
         let entry = contenders[number].entry
+        if case .create = action, clients[client].renewal?.waiters.isEmpty == false {
+            return post(number, .created(.failure(RequestFailure(.sequenceExhausted))), of: entry)
+        }
+        if case .create = action, clients[client].renewalGate.isClosed(for: Self.path, at: uptime) {
+            return post(number, .created(.failure(RequestFailure(.throttled))), of: entry)
+        }
         if let operation = QueueOperation(action) {
             if operation.isListing { contenders[number].hasListed = true }
             if join(number, operation) { return }
@@ -152,6 +158,7 @@ extension World {
             contenders[number].isInBody = true
             contenders[number].session = clients[client].session
             eventQueue.add(.bodyEnds(contender: number), at: now + random.waiting(mean: setting.meanHoldTime))
+            eventQueue.add(.holdBecameLong(contender: number), at: now + 100)
             if contenders[number].downgrades {
                 eventQueue.add(.downgrade(contender: number), at: now + random.waiting(mean: setting.meanHoldTime / 3))
             }
@@ -176,6 +183,10 @@ extension World {
         case .touchFollowers(let names):
             for name in PermitTouch.order(of: names, recordSize: 0) { read(name, for: .followerTouch, client) }
         case .checkTouch(let name): read(name, for: .touchCheck(number, entry: entry), client)
+        case .recordHead(let record):
+            submit(ServerRequest(record.request(on: Self.path)), for: .headRecord(number, entry: entry, record), client)
+        case .startRenewal(let czxid): renew(czxid: czxid, for: number, step: nil)
+        case .awaitRenewal(let czxid, let step): renew(czxid: czxid, for: number, step: step)
         case .abandonCreate(let prefix): abandonCreate(prefix, number)
         case .discard(let name):
             let discarder = Discarder(contender: number, entry: entry)

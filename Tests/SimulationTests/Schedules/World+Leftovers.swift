@@ -36,6 +36,7 @@ extension World {
             switch action {
             case .send(let query):
                 if case .delete(let removal) = query, case .some(nil) = removal.context,
+                    ContenderName(String(removal.node.name))?.isRenewalMarker != true,
                     !checker.abandonedPrefixes.contains(where: { removal.node.name.hasPrefix($0) })
                 {
                     checker.report("client \(number) removes \(removal.node), which was not abandoned")

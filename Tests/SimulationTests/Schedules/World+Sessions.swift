@@ -29,6 +29,8 @@ struct Client {
         /// The read that drains a connection before the client replaces it.
         case lastRead(ConnectionID)
         case followerTouch
+        case headRecord(Int, entry: Int, QueueMachine.HeadRecord)
+        case renewal(client: Int, round: Int, index: Int)
         case touchCheck(Int, entry: Int)
         case leftovers(client: Int, session: Int64, World.Leftovers.Query)
         case heartbeat(client: Int, session: Int64, [World.HeartbeatCheck])
@@ -82,6 +84,9 @@ struct Client {
     var frozenUntil: Int64 = 0
     var attempts = 0
     var leftovers = World.Leftovers()
+    var renewal: World.Renewal?
+    var renewalSchedule = RenewalSchedule()
+    var renewalGate = RenewalGate()
     /// The member that the client most recently left early, until it returns there.
     var abandonedMember: MemberID?
     /// Whether the client has left a member early and has not completed a quorum write since.
@@ -254,7 +259,14 @@ extension World {
         if request.request.isWrite, result.code == nil { countCompletedMove(number) }
         completeLeftoversRequest(request, result.mapError { RequestFailure($0.code) })
         completeLastRead(request)
+        if setting.firstSequence > 0, case .success(.children(let names, _)) = result {
+            clients[number].renewalGate.record(QueueListing(names), of: Self.path, at: uptime)
+        }
         shareListing(in: result, number)
+        if case .headRecord(let contender, let entry, let record) = request.sender, case .success = result {
+            post(contender, record.success, of: entry)
+        }
+        completeRenewalRequest(request, result.mapError { RequestFailure($0.code, outcomeIsUnknown: $0.mayBeExecuted) })
         completeTouchRead(request, result.mapError { RequestFailure($0.code) }, number)
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {
@@ -297,6 +309,8 @@ extension World {
         completeHeartbeat(request)
         completeLastRead(request)
         completeLeftoversRequest(request, .failure(RequestFailure(code)))
+        completeRenewalRequest(
+            request, .failure(RequestFailure(code, outcomeIsUnknown: isSent && request.request.isWrite)))
         guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {
             return
         }

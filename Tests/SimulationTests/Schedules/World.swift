@@ -18,8 +18,10 @@ struct World {
         case giveUp(contender: Int)
         case bodyEnds(contender: Int)
         case downgrade(contender: Int)
+        case holdBecameLong(contender: Int)
         case leftoversTimer(client: Int, session: Int64)
         case leftoversPause(client: Int, session: Int64)
+        case renewalRequests(client: Int, round: Int)
         case resume(ForwardingQueue, MemberID)
         case runElections
         case fault(Fault)
@@ -140,7 +142,9 @@ struct World {
         if !left.isEmpty { checker.report("znodes left behind: \(left)") }
     }
 
-    private var isFinished: Bool { contenders.allSatisfy(\.hasEnded) && checker.contenderNames.isEmpty }
+    private var isFinished: Bool {
+        contenders.allSatisfy(\.hasEnded) && checker.contenderNames.isEmpty && clients.allSatisfy { $0.renewal == nil }
+    }
 
     /// Creates the lock path in advance if the schedule needs a specific first sequence number.
     private mutating func prepareParent() {
@@ -243,10 +247,12 @@ struct World {
         case .giveUp(let contender): giveUp(contender)
         case .bodyEnds(let contender): endBody(contender)
         case .downgrade(let contender): downgrade(contender)
+        case .holdBecameLong(let contender): post(contender, .holdBecameLong)
         case .leftoversTimer(let client, let session):
             if clients[client].session == session { postToLeftovers(client, .timerFired) }
         case .leftoversPause(let client, let session):
             if clients[client].session == session { postToLeftovers(client, .paused) }
+        case .renewalRequests(let client, let round): sendRenewalRequests(client, round: round)
         case .resume(let queue, let member): resume(queue, of: member)
         case .runElections: runElections()
         case .fault(let fault): inject(fault)

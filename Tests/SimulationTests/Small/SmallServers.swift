@@ -15,6 +15,8 @@ struct SmallTree {
     var nodes: [Node] = []
     /// The contender whose release is recorded in the parent's data.
     var record: Name?
+    /// The version of the parent's data.
+    var version: Int32 = 0
     var nextSequence: UInt8 = 0
 
     func contains(_ name: Name) -> Bool { nodes.contains { $0.name == name } }
@@ -32,11 +34,11 @@ struct SmallTree {
             nextSequence += 1
         case .delete(let name, let recording):
             nodes.removeAll { $0.name == name }
-            if recording { record = name }
+            if recording { (record, version) = (name, version + 1) }
         case .makeParent:
             hasParent = true
             record = nil
-            nextSequence = 0
+            (nextSequence, version) = (0, 0)
         case .removeParent:
             hasParent = false
             record = nil

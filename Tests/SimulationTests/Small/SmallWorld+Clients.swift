@@ -184,7 +184,7 @@ extension SmallWorld {
             // Drop older pauses. They would fire with a stale step and have the same effect as this one.
             contenders[number].pauses = [(step, pause)]
         case .discard(let name):
-            let operation = QueueOperation.ofMachine(.delete(name, recording: false))
+            let operation = QueueOperation.ofMachine(.delete(name))
             submit(
                 SmallRequest(contender: UInt8(number), entry: contenders[number].entry, operation: operation), client)
         case .awaitSession: enter(number)

@@ -217,8 +217,9 @@ extension SmallWorld {
         case .readNode(let name, let step):
             add(9, step)
             self.add(name, to: &hash)
-        case .delete(let name, let recording):
-            hash.add(recording ? 10 : 11)
+        case .delete(let name, let version):
+            hash.add(10)
+            self.add(version: version, to: &hash)
             self.add(name, to: &hash)
         case .listAndWatch(let step): add(12, step)
         case .touch(let name):
@@ -241,14 +242,18 @@ extension SmallWorld {
             hash.add(3)
             add(own, to: &hash)
         case .success(.names(let names)): add(names, to: &hash)
-        case .success(.data(let data)):
+        case .success(.data(let data, let version)):
             hash.add(5)
+            add(version: version, to: &hash)
             if case .ours(let head?, _) = data { add(head.string, to: &hash) }
         case .success(.node(let czxid, let isOurs)):
             hash.add(isOurs ? 6 : 7)
             hash.add(Int(zxid) - Int(czxid))
         }
     }
+
+    /// Only whether a version of the parent is still current matters.
+    func add(version: Int32?, to hash: inout Fingerprint) { hash.add(version.map { $0 == tree.version ? 1 : 2 } ?? 3) }
 
     func add(_ names: [String], to hash: inout Fingerprint) {
         hash.add(names.count)

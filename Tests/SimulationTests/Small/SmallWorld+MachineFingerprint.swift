@@ -49,7 +49,8 @@ extension SmallWorld {
             hash.add(machine.expectsEmptyQueue)
             if let name = machine.firstNode?.string { add(name, to: &hash) } else { hash.add(1) }
         }
-        hash.add(machine.parentIsOurs.map { $0 ? 1 : 2 } ?? 3)
+        hash.add((machine.recording.hasRead ? 2 : 0) + (machine.recording.isExpectedToMatch ? 1 : 0))
+        add(version: machine.recording.version, to: &hash)
         if machine.policy.claim != .exclusive {
             hash.add(machine.policy.claim == .read ? 1 : 2)
             hash.add(machine.parentPermits == nil)
@@ -98,6 +99,7 @@ extension SmallWorld {
             add(wait.own, to: &hash)
             add(wait.predecessor.string, to: &hash)
             if let forerunner = wait.secondPredecessor { add(forerunner.string, to: &hash) } else { hash.add(1) }
+            hash.add(wait.requiredLastHead.map { Int(wait.predecessor.sequence.rawValue - $0.rawValue) } ?? -1)
             for flag in [wait.predecessorIsHead, wait.predecessorIsGone, wait.isReadingParent] { hash.add(flag) }
         case .verifying(let own):
             hash.add(8)

@@ -29,10 +29,11 @@ extension SmallWorld {
             }
         case .ofMachine(.createParents):
             append(tree.hasParent ? .none : .makeParent, origin: origin)
-        case .ofMachine(.delete(let string, let recording)):
+        case .ofMachine(.delete(let string, let version)):
             let name = Name(string)
             guard tree.contains(name) else { return reject(.noNode) }
-            append(.delete(name, recording: recording), origin: origin)
+            guard [nil, -1, tree.version].contains(version) else { return reject(.badVersion) }
+            append(.delete(name, recording: version != nil), origin: origin)
         case .ofMachine(.verify(let string, _)):
             tree.contains(Name(string)) ? append(.none, origin: origin) : reject(.noNode)
         case .ofMachine(.flush):
@@ -130,7 +131,8 @@ extension SmallWorld {
             return .success(.done)
         case .ofMachine(.readParent) where tree.hasParent:
             let head = tree.record.flatMap { ContenderName($0.string) }
-            return .success(.data(.ours(lastHead: head, permits: permits)))
+            return .success(
+                .data(.ours(lastHead: head, permits: permits), version: permits == nil ? tree.version : nil))
         case .ofMachine(.watch(let string)):
             let name = Name(string)
             guard tree.contains(name) else { break }

@@ -67,7 +67,7 @@ extension Twin {
             }
             tokens[ours.czxid] = theirs.czxid
         case (.success(.names(let theirs)), .success(.names(let ours))) where Set(theirs) == Set(ours): return
-        case (.success(.data(let theirs)), .success(.data(let ours))) where theirs == ours: return
+        case (.success(.data(let theirs, _)), .success(.data(let ours, _))) where theirs == ours: return
         case (.success(.node(let token, let isTheirs)), .success(.node(let czxid, let isOurs)))
         where isTheirs == isOurs && tokens[czxid, default: token] == token: return
         default:

@@ -124,7 +124,7 @@ extension TurnWorld {
         case .end: processes[number].contenders[node] = nil
         case .pause(_, let step): post(number, node, .paused(step: step))
         case .notifyDowngrade, .notifyRevocation, .abandonCreate, .discard, .reportOrphan, .reportTouchFailure,
-            .positionLost:
+            .recordHead, .startRenewal, .awaitRenewal, .positionLost:
             break
         }
     }
@@ -163,12 +163,12 @@ extension TurnWorld {
         case .watch(let name):
             let exists = server.watch(.init(process: number, session: session, node: node, name: name))
             return .watched(name, exists ? .success(()) : .failure(RequestFailure(.noNode)))
-        case .readParent(let step): return .parentRead(step: step, .success(ParentData(server.data)))
+        case .readParent(let step): return .parentRead(step: step, .success(ParentData(server.data)), version: 0)
         case .verify(let own, let step):
             let exists = server.names.contains(own.name)
             return .verified(step: step, exists ? .success(()) : .failure(RequestFailure(.noNode)))
-        case .delete(let name, let recording):
-            guard let fired = server.delete(name, recording: recording) else {
+        case .delete(let name, let version):
+            guard let fired = server.delete(name, recording: version != nil) else {
                 return .deleted(name: name, .failure(RequestFailure(.noNode)))
             }
             notify(fired)

@@ -84,6 +84,9 @@ struct InterceptedEnsemble {
         runtime = MemoryRuntime(model)
     }
 
+    /// Makes an existing path look as if it had already had `count` children.
+    func age(_ path: NodePath, to count: Int32) async { await runtime.value { $0.age(path, to: count) } }
+
     func disconnect(_ client: ZooKeeperClient) async {
         guard let session = client.currentSession else { return }
         _ = await runtime.value { $0.disconnect(session) }

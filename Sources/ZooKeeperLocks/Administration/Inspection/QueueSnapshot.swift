@@ -18,7 +18,8 @@ public struct QueueSnapshot: Hashable, Sendable {
     ///
     /// - No contender has joined or left since the holder joined.
     /// - The holder is the first contender that ever used this path.
-    /// - The lock is exclusive, and the holder directly follows a holder that also had to wait.
+    /// - The lock is exclusive, and the holder directly follows a holder that also had to wait. If that hold was
+    ///   very short, the time can be recorded about 0.1 s late.
     public var holdingSince: Int64?
 
     /// Creates a snapshot, for tests.

@@ -8,14 +8,19 @@ extension MachineDriver {
     func finishWait(_ outcome: Contender.Outcome) {
         if ticket.plan.onlyIfAvailable { recordAvailability(outcome) }
         let hasWaitingTask = withCore(\.contender)?.finishWait(outcome) == true
-        let isEnded = withCore { core in
+        let (isEnded, hasWaited) = withCore { core in
             core.hasFinishedWait = true
             if hasWaitingTask { core.contenderToResume = core.contender }
-            return core.machine.isEnded
+            return (core.machine.isEnded, core.machine.hasWaited)
         }
         // A call that has failed keeps its share of the window until the servers respond. Otherwise, each would make room
         // for another entry to a silent server.
-        if !isEnded, case .granted = outcome { ticket.reservation?.advance(to: .settled) }
+        guard !isEnded, case .granted = outcome else { return }
+        ticket.reservation?.advance(to: .settled)
+        guard hasWaited, lockQueue.policy.isExclusive else { return }
+        scheduleDeferred(afterIntervals: 4) { [self] in
+            for queue in 0..<queueCount { post(.inQueue(queue, .holdBecameLong)) }
+        }
     }
 
     /// Reports the contender's position, and lets the next call enter if this one has to wait in the queue.

@@ -46,7 +46,7 @@ extension MachineDriver {
         }
     }
 
-    /// Takes one round trip. After an error or in a shutdown, the usual entry retries or reports the cause.
+    /// Usually takes one round trip. After an error or in a shutdown, the usual entry retries or reports the cause.
     private func checkAvailability(in session: Session) {
         let (policy, stripes) = (lockQueue.policy, ticket.queues?.stripes)
         let settingsPath = stripes?.path ?? (policy.isSemaphore ? lockQueue.path : nil)
@@ -73,8 +73,25 @@ extension MachineDriver {
             session.services.listings.list(path, in: session, within: client.configuration.requestTimeout) {
                 let position = try? $0.get().read { self.shareListing(QueueListing($0), in: session.services) }
                     .positionIfBusy(for: policy)
-                record(position.map { .busy(queue: queue, $0) } ?? .nothing)
+                guard let position else { return record(.nothing) }
+                self.checkForTurns(at: position, in: path, session) {
+                    record($0 ? .nothing : .busy(queue: queue, position))
+                }
             }
+        }
+    }
+
+    /// Reports whether the call must enter a busy queue after all; see ``AvailabilityCheck/mayBeIdle(_:)``.
+    private func checkForTurns(
+        at position: QueueView.Ahead, in path: NodePath, _ session: Session, report: @escaping @Sendable (Bool) -> Void
+    ) {
+        guard AvailabilityCheck.needsRecord(at: position),
+            !session.services.strictHolders.withLock({ $0.contains(position.head, at: .now) })
+        else { return report(false) }
+        session.submit(.get(path.appending(unchecked: position.head), watch: nil), deadline: deadline) {
+            let (mayBeIdle, expiry) = (AvailabilityCheck.mayBeIdle($0), Uptime.now + session.timeout)
+            if !mayBeIdle { session.services.strictHolders.withLock { $0.insert(position.head, until: expiry) } }
+            report(mayBeIdle)
         }
     }
 }

@@ -25,4 +25,10 @@ extension MachineDriver {
             }
         }
     }
+
+    func write(_ record: QueueMachine.HeadRecord, in queue: Int, _ entry: Entry?) {
+        entry?.session.submit(record.request(on: path(ofQueue: queue)), deadline: deadline, owner: entry) {
+            if case .success = $0 { entry?.post(.inQueue(queue, record.success)) }
+        }
+    }
 }

@@ -16,6 +16,7 @@ extension MachineDriver {
             path, in: entry.session, within: client.configuration.requestTimeout, joining: joining
         ) {
             let listing = $0.map { $0.read { entry.driver.shareListing(QueueListing($0), in: entry.services) } }
+            if case .success(let queue) = listing { entry.services.renewals.record(queue, of: path) }
             entry.post(event(listing.mapError { $0.requiringPermission("read", on: path) }))
         }
     }

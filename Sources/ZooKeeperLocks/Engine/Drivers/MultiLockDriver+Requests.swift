@@ -31,7 +31,8 @@ extension MultiLockDriver {
         }
     }
 
-    private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int], _ first: [Int], _ entry: Entry) {
+    private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int: Int32], _ first: [Int], _ entry: Entry)
+    {
         let (usedExtra, handoffs) = withCore { ($0.usedExtraSequenceNumber, exchange(&$0.handoffs, with: [])) }
         let emptied = nodes.filter { first.contains($0.queue) }.compactMap { node in
             QueueAccess.emptiesThrough(
@@ -53,6 +54,7 @@ extension MultiLockDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
+        if let failure = renewalObstacle(entry) { return entry.post(.created(.failure(failure))) }
         let (isPinned, expectsEmptyQueues) = withCore { core in
             core.usedExtraSequenceNumber = false
             return (core.driverState.pins != nil, core.machine.expectsEmptyQueue)

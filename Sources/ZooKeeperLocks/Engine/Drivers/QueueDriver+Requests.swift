@@ -25,7 +25,7 @@ extension QueueDriver {
         case .watch(let name): watch(name, queueRequest, in: 0, entry)
         case .touch(let name): touch(name, queueRequest, entry)
         case .verify(let name, let step): verify([node(name)], entry) { .verified(step: step, $0) }
-        case .delete(let name, let recording): delete(name, recording: recording, entry)
+        case .delete(let name, let version): delete(name, recordingAt: version, entry)
         case .replace(let name, _): replace(name, queueRequest, contents, entry)
         case .readParent where lockQueue.policy.isSemaphore:
             read(path, orWrite: lockQueue.parentData, in: entry.session) {
@@ -40,6 +40,7 @@ extension QueueDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
+        if let failure = renewalObstacle(entry) { return entry.post(.created(.failure(failure))) }
         let record = Owner.record(
             label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: takesTurns,
             holding: ticket.plan.nested?.holding)
@@ -78,7 +79,7 @@ extension QueueDriver {
         entry.post(.created(finding.result(from: result), isFirst: isFirst))
     }
 
-    private func delete(_ name: String, recording: Bool, _ entry: Entry) {
+    private func delete(_ name: String, recordingAt version: Int32?, _ entry: Entry) {
         let (session, isAwaited) = (entry.session, configuration.awaitsRelease && !takesTurns)
         var handoffs: [@Sendable () -> Void] = []
         let exit = withCore { core in
@@ -98,7 +99,7 @@ extension QueueDriver {
                 entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
             }
         }
-        let request = QueueMachine.QueueRequest.delete(name, recording: recording).request(on: path, .init(acl: []))
+        let request = QueueMachine.QueueRequest.delete(name, recordingAt: version).request(on: path, .init(acl: []))
         session.submit(request, deadline: deadline) {
             entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
         }

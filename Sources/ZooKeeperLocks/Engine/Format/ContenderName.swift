@@ -166,6 +166,14 @@ struct ContenderName: Hashable, Sendable {
         sequence == other.sequence ? string < other.string : sequence.precedes(other.sequence)
     }
 
+    /// The start of the identifier of a renewal's marker. No random UUID has the version digit `f`.
+    static let renewalPrefix = "ffffffff-ffff-f"
+
+    /// Whether the znode only blocks the queue for a ``PathRenewal``, and never holds the lock.
+    var isRenewalMarker: Bool {
+        string.utf8.dropFirst(3).starts(with: "ffff".utf8) && uuid.hasPrefix(naming.identifier(Self.renewalPrefix))
+    }
+
     /// The naming scheme that this name follows.
     var naming: ContenderNaming {
         guard string.utf8.starts(with: Self.protectedPrefix) else { return .kazoo }
@@ -216,29 +224,5 @@ extension String {
 
     fileprivate func replacingCharacters(in range: Range<Index>, with text: String) -> String {
         "\(self[..<range.lowerBound])\(text)\(self[range.upperBound...])"
-    }
-}
-
-/// The sequence number that the server appends to a sequential znode. It comes from a signed 32-bit counter in the
-/// parent, which wraps around.
-struct SequenceNumber: Hashable, Sendable {
-    let rawValue: Int32
-
-    static let last = SequenceNumber(rawValue: .max)
-
-    init(rawValue: Int32) {
-        self.rawValue = rawValue
-    }
-
-    /// Extracts the sequence number from a contender's name, or returns `nil` for any other name.
-    init?(ofName name: String) {
-        guard let number = ContenderName(name)?.sequence else { return nil }
-        self = number
-    }
-
-    /// Returns whether this number comes before `other`, using serial number arithmetic (RFC 1982). The result is
-    /// correct even across a wraparound, as long as the two numbers are less than 2^31 apart.
-    func precedes(_ other: SequenceNumber) -> Bool {
-        rawValue &- other.rawValue < 0
     }
 }

@@ -91,12 +91,12 @@ extension Leaders.Iterator.State {
     fileprivate func read() async throws(ZooKeeperError) -> (Leader?, Watch) {
         while true {
             do throws(ZooKeeperError) {
-                if let head = QueueNames(try await client.children(path)).contenders.first {
+                if let head = QueueNames(try await client.children(path)).candidates.first {
                     return try await read(head)
                 }
                 let (names, watch) = try await client.childrenAndWatch(path)
                 // A candidate joined between the two listings, so start again and watch its znode.
-                guard QueueNames(names).contenders.isEmpty else { continue }
+                guard QueueNames(names).candidates.isEmpty else { continue }
                 return (nil, watch)
             } catch {
                 // Either the path or the leader's znode was deleted. The next read determines which.
@@ -119,7 +119,7 @@ extension Leaders.Iterator.State {
         // the deletion of a znode to clients that cannot read it, so watch the children instead. That watch also fires
         // when other candidates join or leave.
         let (names, watch) = try await client.childrenAndWatch(path)
-        guard QueueNames(names).contenders.first == head,
+        guard QueueNames(names).candidates.first == head,
             let entry = try await QueueReader.unreadable(head, at: node, client)
         else { throw ZooKeeperError(.noNode, operation: "exists", path: node) }
         return (Leader(entry), watch)
@@ -141,7 +141,7 @@ extension LeaderElection {
     ///   of the errors common to all requests.
     public func leader() async throws(ZooKeeperError) -> Leader? {
         do throws(ZooKeeperError) {
-            for name in QueueNames(try await client.children(path)).contenders {
+            for name in QueueNames(try await client.children(path)).candidates {
                 if let entry = try await QueueReader.entry(name, at: path, client) { return Leader(entry) }
             }
             return nil
@@ -150,4 +150,9 @@ extension LeaderElection {
             return nil
         }
     }
+}
+
+extension QueueNames {
+    /// Those behind a renewal will rejoin in another order.
+    fileprivate var candidates: some Collection<ContenderName> { contenders.prefix { !$0.isRenewalMarker } }
 }

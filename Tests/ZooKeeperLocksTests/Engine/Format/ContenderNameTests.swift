@@ -85,8 +85,8 @@ import ZooKeeperTestKit
         #expect(!second.precedes(first))
     }
 
-    @Test(arguments: [(Int32.max, Int32.min), (0, 1), (-1, 0), (Int32.max - 5, Int32.min + 5)])
-    func serialNumberArithmetic(earlier: Int32, later: Int32) {
+    @Test(arguments: [(Int32.max, Int32.min), (0, 1), (0, -1), (Int32.max - 5, Int32.min + 5)])
+    func negativeNumbersComeLast(earlier: Int32, later: Int32) {
         #expect(SequenceNumber(rawValue: earlier).precedes(SequenceNumber(rawValue: later)))
         #expect(!SequenceNumber(rawValue: later).precedes(SequenceNumber(rawValue: earlier)))
     }

@@ -90,10 +90,10 @@ final class QueueWrite: Sendable {
         return .commit(operations)
     }
 
-    /// Returns the operations that delete a contender's znode and, if `recording`, record it as the queue's last head.
-    static func deletion(of name: String, in path: NodePath, recording: Bool) -> [Transaction.Operation] {
+    /// Returns the operations that delete a contender's znode and, given the path's version, record it as the last head.
+    static func deletion(of name: String, in path: NodePath, recordingAt version: Int32?) -> [Transaction.Operation] {
         let delete = Transaction.Operation.delete(path.appending(unchecked: name), version: nil)
-        return recording ? [delete, .set(path, data: ParentData.recording(name), version: nil)] : [delete]
+        return version == nil ? [delete] : [delete, .set(path, data: ParentData.recording(name), version: version)]
     }
 
     // MARK: Responses

@@ -67,6 +67,8 @@ extension MultiLockMachine {
         case .failure(let failure) where failure.code == .noNode:
             // The transaction reports only the first missing parent, so create all of them.
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
+        case .failure(let failure) where failure.code == .sequenceExhausted:
+            awaitRenewal(of: failure.failedOperation ?? 0, czxid: 0)
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
@@ -138,7 +140,7 @@ extension MultiLockMachine {
         }
     }
 
-    private func nodes(named names: [String]) -> [Node] {
+    func nodes(named names: [String]) -> [Node] {
         names.enumerated().map { Node(queue: $0, name: $1) }
     }
 

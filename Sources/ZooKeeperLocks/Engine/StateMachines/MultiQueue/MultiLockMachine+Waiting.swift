@@ -21,6 +21,8 @@ extension MultiLockMachine {
         attempts = 0
         parentAttempts = 0
         self.czxid = czxid
+        exhaustedQueue = names.firstIndex { SequenceNumber(ofName: $0)?.mayRepeat == true }
+        guard exhaustedQueue == nil else { return leave(nodes(named: names), isReturning: true) }
         resetQueues()
         transition(to: .waiting)
         for (queue, name) in names.enumerated() {
@@ -28,6 +30,8 @@ extension MultiLockMachine {
                 onlyIfAvailable: onlyIfAvailable, isPartOfMultiLock: !injectedBugs.reentersOnlyOneQueue, policy: policy)
             // Start above all earlier step numbers, so that responses meant for previous machines are ignored.
             machine.step = lastQueueStep + 1
+            // The entry's temporary znode uses up a number of the first queue.
+            if queue == 0, count > 1 { machine.numbersPerEntry = 2 }
             queues.append(machine)
             nodeNames[queue] = name
         }
@@ -68,12 +72,12 @@ extension MultiLockMachine {
             case .notifyRevocation(let request):
                 revocation = request
                 if isHeld { actions.append(.notifyRevocation(request)) }
-            case .list, .listAndWatch, .watch, .readParent, .pause, .notifyPosition:
+            case .list, .listAndWatch, .watch, .readParent, .pause, .notifyPosition, .recordHead, .startRenewal:
                 actions.append(.inQueue(queue, action))
             case .create, .createParents, .flush, .abandonCreate, .readNode:
                 if injectedBugs.reentersOnlyOneQueue { actions.append(.inQueue(queue, action)) }
             case .touch, .replace, .notifyDowngrade, .verify, .delete, .discard, .yield, .reportExit, .awaitSession,
-                .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure, .end:
+                .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure, .awaitRenewal, .end:
                 // Ignored, because this machine makes these decisions for all queues together.
                 break
             }
@@ -240,10 +244,12 @@ extension MultiLockMachine {
         for node in nodes {
             actions.append(.inQueue(node.queue, .yield(QueueMachine.OwnNode(name: node.name, czxid: czxid))))
         }
-        leave(nodes, recording: queues.indices.filter { queues[$0].hasWaited && queues[$0].parentIsOurs == true })
+        var recording: [Int: Int32] = [:]
+        for queue in queues.indices { if let version = queues[queue].recordingVersion { recording[queue] = version } }
+        leave(nodes, recording: recording)
     }
 
-    mutating func leave(_ nodes: [Node], recording: [Int] = [], isReturning: Bool = false) {
+    mutating func leave(_ nodes: [Node], recording: [Int: Int32] = [:], isReturning: Bool = false) {
         recordPosition()
         let first = queues.indices.filter { queues[$0].firstNode != nil }
         resetQueues()

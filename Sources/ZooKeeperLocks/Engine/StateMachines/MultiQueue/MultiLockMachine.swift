@@ -74,9 +74,9 @@ struct MultiLockMachine: Sendable {
         case abandonCreate(prefix: String, queues: [Int])
         /// Send a quorum write to verify that the session is alive and that all of these znodes exist.
         case verify([Node], step: Int)
-        /// Delete the znodes in one transaction. `recording` lists the queues whose parents record the znode as the
-        /// last head. `first` lists the queues in which the znode was known to be first.
-        case removeAll([Node], recording: [Int], first: [Int] = [])
+        /// Delete the znodes in one transaction. `recording` has the versions of the parents that record the znode as
+        /// the last head. `first` lists the queues in which the znode was known to be first.
+        case removeAll([Node], recording: [Int: Int32], first: [Int] = [])
         /// Leave a znode whose delete has failed to ``LeftoverNodes``.
         case discard(Node)
         /// An action from the machine of one queue.
@@ -173,6 +173,8 @@ struct MultiLockMachine: Sendable {
     /// The queues in which this contender became the head during the current event.
     var newHeads: Set<Int> = []
     var hasLostPosition = false
+    /// The queue whose path must be renewed before the contender enters again.
+    var exhaustedQueue: Int?
     var czxid: Int64 = 0
     var leaseIsValid = true
     var lastKnownPosition: (queue: Int, ahead: QueueView.Ahead)?
@@ -221,7 +223,7 @@ struct MultiLockMachine: Sendable {
         case .giveUp(let reason): giveUp(reason)
         case .foundBusy(let queue, let position):
             lastKnownPosition = (queue, position)
-            giveUp(.unavailable)
+            if onlyIfAvailable { giveUp(.unavailable) }
         case .cleanupTimedOut: reportExit()
         case .release: release()
         case .listed, .layoutRead, .parentCreated, .czxidRead, .flushed, .verified: break
@@ -237,7 +239,7 @@ struct MultiLockMachine: Sendable {
         switch next {
         case .enter:
             resetQueues()
-            isCreateUnresolved = false
+            (isCreateUnresolved, exhaustedQueue) = (false, nil)
             transition(to: .entering(created: nil, emptyListings))
             actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             requestListings()
@@ -258,7 +260,13 @@ struct MultiLockMachine: Sendable {
     /// Enters the queues with another UUID, so that no late request of the previous entry can affect the new znodes.
     mutating func reenter() {
         uuid = RandomUUID.successor(of: uuid)
-        begin(.enter)
+        if let queue = exhaustedQueue.take() { awaitRenewal(of: queue, czxid: czxid) } else { begin(.enter) }
+    }
+
+    mutating func awaitRenewal(of queue: Int, czxid: Int64) {
+        step += 1
+        transition(to: .creatingParents((0..<count).map { $0 == queue ? nil : .success(()) }))
+        actions.append(.inQueue(queue, .awaitRenewal(czxid: czxid, step: step)))
     }
 
     private var emptyListings: Listings {
@@ -308,10 +316,10 @@ struct InjectedMultiLockBugs: Hashable, Sendable {
 
 extension MultiLockMachine {
     /// Returns the transaction of ``Action/removeAll(_:recording:first:)``.
-    static func deletion(of nodes: [Node], recording: [Int], in paths: [NodePath]) -> Request {
+    static func deletion(of nodes: [Node], recording: [Int: Int32], in paths: [NodePath]) -> Request {
         .commit(
             nodes.flatMap {
-                QueueWrite.deletion(of: $0.name, in: paths[$0.queue], recording: recording.contains($0.queue))
+                QueueWrite.deletion(of: $0.name, in: paths[$0.queue], recordingAt: recording[$0.queue])
             })
     }
 }

@@ -32,6 +32,17 @@ struct AvailabilityCheck: Sendable {
         return .nothing
     }
 
+    /// Returns whether the queue's only contender could be one that takes turns, which only its record shows.
+    static func needsRecord(at position: QueueView.Ahead) -> Bool {
+        position.count == 1 && ContenderName(position.head)?.claim == .exclusive
+    }
+
+    /// Interprets the read of that record. A process that takes turns can keep an idle lock until a contender joins.
+    static func mayBeIdle(_ read: RequestResult) -> Bool {
+        guard case .success(.data(let data, _)) = read else { return true }
+        return Owner(data)?.takesTurns == true
+    }
+
     /// Returns the result once all findings have arrived, in any order. It specifies the first busy queue.
     mutating func record(_ finding: Finding) -> Finding? {
         switch (result, finding) {
@@ -53,7 +64,14 @@ extension QueueListing {
             } else {
                 contenders.contains { policy.isBlocked(by: $0, injectedBugs: .none) }
             }
-        guard isBusy, let head = contenders.min(by: { $0.precedes($1) }) else { return nil }
+        guard isBusy, !contenders.areOnlyRenewing, let head = contenders.first else { return nil }
         return QueueView.Ahead(count: contenders.count, head: head.string)
+    }
+}
+
+extension BidirectionalCollection<ContenderName> {
+    /// Whether these contenders are only renewing their path, which takes a few round trips and is not a hold.
+    var areOnlyRenewing: Bool {
+        last?.isRenewalMarker == true && allSatisfy { $0.isRenewalMarker || PermitReserve.isReserveNode($0) }
     }
 }

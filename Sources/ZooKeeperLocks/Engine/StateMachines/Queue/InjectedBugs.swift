@@ -10,8 +10,8 @@ struct InjectedBugs: Hashable, Sendable {
     var trustsWatchesOfOldConnections = false
     /// Bug: adopts any znode with the contender's UUID, although it may belong to a session that is about to end.
     var adoptsNodesOfOldSessions = false
-    /// Bug: compares sequence numbers as text, which gives the wrong order once they become negative.
-    var sortsSequenceNumbersAsText = false
+    /// Bug: accepts a negative sequence number, although a later contender can get an earlier one.
+    var trustsNegativeNumbers = false
     /// Bug: leaves the znode in the queue when the contender stops waiting.
     var skipsCleanup = false
     /// Bug: treats any event on the predecessor's znode as a deletion, although only its data may have changed.

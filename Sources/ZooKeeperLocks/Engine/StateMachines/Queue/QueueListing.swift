@@ -3,8 +3,7 @@
 /// A listing is parsed and sorted once and then shared, because it may contain thousands of names and be used by
 /// thousands of contenders.
 struct QueueListing: Sendable, ExpressibleByArrayLiteral {
-    /// The contenders, sorted by sequence number as an unsigned value and then by name. Sequence numbers wrap around,
-    /// so they form a circle. The contenders ahead of a given one are those in the half of the circle that precedes it.
+    /// The contenders, starting at the head of the queue.
     let contenders: [ContenderName]
     /// Present only for long queues. For short ones, the allocation would cost more than it saves.
     private let index: ContenderIndex?
@@ -15,7 +14,7 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         for name in names {
             if let contender = ContenderName(name) { contenders.append(contender) }
         }
-        if contenders.count > 1 { contenders.sort { Self.sortKey($0) < Self.sortKey($1) } }
+        if contenders.count > 1 { contenders.sort { $0.precedes($1) } }
         self.contenders = contenders
         index = contenders.count > Self.maximumLinearSearchCount ? ContenderIndex() : nil
     }
@@ -35,50 +34,23 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         index?.contenders(of: uuid, in: contenders) ?? contenders.filter { $0.belongs(to: uuid) }
     }
 
-    /// The contenders ahead of a given one, starting at the head of the queue.
-    struct Ahead: RandomAccessCollection {
-        fileprivate var contenders: [ContenderName]
-        fileprivate var start = 0
-        let count: Int
-
-        var startIndex: Int { 0 }
-        var endIndex: Int { count }
-
-        subscript(index: Int) -> ContenderName {
-            contenders[(start + index) % contenders.count]
-        }
-    }
-
     /// Returns the contenders ahead of `own`, or `nil` if `own` is not in the listing.
-    func ahead(of own: ContenderName, _ injectedBugs: InjectedBugs = .none) -> Ahead? {
-        guard !injectedBugs.sortsSequenceNumbersAsText else { return aheadByText(of: own) }
-        let index = index { Self.sortKey($0) < Self.sortKey(own) }
-        guard index < contenders.count, contenders[index].string == own.string else { return nil }
-        let opposite = UInt32(bitPattern: own.sequence.rawValue) ^ (1 << 31)
-        let start = self.index { UInt32(bitPattern: $0.sequence.rawValue) < opposite }
-        let count = start <= index ? index - start : contenders.count - start + index
-        return Ahead(contenders: contenders, start: start, count: count)
+    func ahead(of own: ContenderName) -> ArraySlice<ContenderName>? {
+        let index = index { $0.precedes(own) }
+        return index < contenders.count && contenders[index].string == own.string ? contenders[..<index] : nil
     }
 
     /// Returns the waiters directly behind `own` for which enough permits are free, up to a limit.
     func eligibleFollowers(of own: ContenderName, _ policy: QueuePolicy) -> [String] {
         guard let permits = policy.permits, let ahead = ahead(of: own) else { return [] }
-        let queue = Ahead(contenders: contenders, start: ahead.start, count: contenders.count)
-        var free = queue.prefix(ahead.count + 1).reduce(permits) { $0 - policy.weight($1) }
+        var free = contenders.prefix(ahead.count + 1).reduce(permits) { $0 - policy.weight($1) }
         var followers: [String] = []
-        for follower in queue.dropFirst(ahead.count + 1).prefix(PermitTouch.maximumFollowers) {
+        for follower in contenders.dropFirst(ahead.count + 1).prefix(PermitTouch.maximumFollowers) {
             free -= policy.weight(follower)
             guard free >= 0 else { break }
             followers.append(follower.string)
         }
         return followers
-    }
-
-    private func aheadByText(of own: ContenderName) -> Ahead? {
-        guard contenders.contains(own) else { return nil }
-        let text = { (contender: ContenderName) in contender.string.suffix(10) }
-        let ahead = contenders.filter { text($0) < text(own) }.sorted { text($0) < text($1) }
-        return Ahead(contenders: ahead, count: ahead.count)
     }
 
     /// Returns the index of the first contender for which `goesBefore` is false.
@@ -91,9 +63,6 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         return low
     }
 
-    private static func sortKey(_ contender: ContenderName) -> (UInt32, String) {
-        (UInt32(bitPattern: contender.sequence.rawValue), contender.string)
-    }
 }
 
 extension QueueListing: Hashable {

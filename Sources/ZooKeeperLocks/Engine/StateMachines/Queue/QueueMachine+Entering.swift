@@ -39,7 +39,7 @@ extension QueueMachine {
             return leave(own)
         }
         if expectsEmptyQueue, isFirst, case .success(let own) = result, let name = ContenderName(own.name),
-            name.sequence != .last
+            !name.sequence.mayRepeat
         {
             return grantAsOnlyContender(own, name)
         }
@@ -54,6 +54,7 @@ extension QueueMachine {
         let view = QueueView(head: name)
         (expectsEmptyQueue, attempts, parentAttempts) = (false, 0, 0)
         (lastKnownPosition, firstNode) = (view.summary, name)
+        if name.sequence.needsRenewal { actions.append(.startRenewal(czxid: own.czxid)) }
         if reportsUncontendedPosition { actions.append(.notifyPosition(own, view)) }
         grant(own)
     }
@@ -111,6 +112,8 @@ extension QueueMachine {
             finish()
         case .failure(let failure) where failure.code == .noNode:
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
+        case .failure(let failure) where failure.code == .sequenceExhausted:
+            awaitRenewal(czxid: 0)
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
@@ -118,6 +121,13 @@ extension QueueMachine {
         case .failure(let failure):
             fail(failure, "create")
         }
+    }
+
+    /// Waits outside the queue of an exhausted path.
+    private mutating func awaitRenewal(czxid: Int64) {
+        step += 1
+        transition(to: .creatingParents)
+        actions.append(.awaitRenewal(czxid: czxid, step: step))
     }
 
     mutating func parentsCreated(_ result: Result<Void, RequestFailure>) {
@@ -153,13 +163,13 @@ extension QueueMachine {
 
     mutating func decide(_ own: OwnNode, _ queue: QueueListing) {
         let ownName = ContenderName(own.name)
-        guard ownName?.sequence != .last else {
-            // ZooKeeper 3.8 gives this sequence number to every later znode as well, so the order of arrival is
-            // unknown.
-            let detail =
-                "the lock's path has used all 2^31 - 1 sequence numbers; delete it when the queue is empty to reset them"
-            exitReason = .failed(RequestFailure(.sequenceExhausted, detail: detail), operation: "create")
-            return leave(own)
+        if let number = ownName?.sequence, number.needsRenewal {
+            if injectedBugs.trustsNegativeNumbers ? number.rawValue == .max : number.mayRepeat {
+                remove(own.name)
+                uuid = RandomUUID.successor(of: uuid)
+                return awaitRenewal(czxid: own.czxid)
+            }
+            actions.append(.startRenewal(czxid: own.czxid))
         }
         if let permits = policy.permits {
             guard let found = parentPermits else {
@@ -184,9 +194,13 @@ extension QueueMachine {
             guard policy.isSemaphore, view.hasFollowers, touchScope != .nothing, let ownName else { return grant(own) }
             return grantAndWakeFollowers(own, ownName, in: queue)
         }
-        guard !onlyIfAvailable else {
-            exitReason = .unavailable
-            return leave(own)
+        if onlyIfAvailable {
+            guard queue.contenders.prefix(view.ahead).areOnlyRenewing else {
+                exitReason = .unavailable
+                return leave(own)
+            }
+            // The renewing client may have crashed.
+            actions.append(.pause(.backOff(attempt: 5), step: Self.renewalLimitStep))
         }
         if let reason = view.unsatisfiableReason {
             // Retry a few times, because the blocking contender may have a short timeout or may not wait at all.
@@ -241,7 +255,7 @@ extension QueueMachine {
             return retryLater(.recover)
         }
         switch listed {
-        case .success(let queue): handleRecoveryResult(ownNodes(in: queue), queue)
+        case .success(let queue): handleRecoveryResult(queue.contenders(of: uuid), queue)
         case .failure(let failure) where failure.code == .noNode: handleRecoveryResult([], [])
         case .failure(let failure) where failure.isTransient: retryLater(.recover)
         case .failure(let failure):
@@ -249,10 +263,6 @@ extension QueueMachine {
             exitReason = exitReason ?? .failed(failure, operation: "children")
             finish()
         }
-    }
-
-    private func ownNodes(in queue: QueueListing) -> [ContenderName] {
-        queue.contenders(of: uuid).sorted { $0.precedes($1) }
     }
 
     private mutating func handleRecoveryResult(_ found: [ContenderName], _ queue: QueueListing) {

@@ -19,7 +19,7 @@ extension QueueMachine {
         case .waiting(let wait):
             exitReason = reason
             refreshPosition()
-            leave(wait.own, recording: injectedBugs.recordsWaiterAsLastHead)
+            leave(wait.own, recordingAt: injectedBugs.recordsWaiterAsLastHead ? -1 : nil)
         case .idle, .betweenSessions, .creatingParents, .awaitingRetry(.enter), .awaitingRetry(.createParents),
             .delayed:
             exitReason = reason
@@ -39,16 +39,15 @@ extension QueueMachine {
         // ahead of it. During a downgrade, the reader's znode may already exist, and the next contender must wait for
         // it.
         if policy.isExclusive, replacement == nil { actions.append(.yield(own)) }
-        // A holder that never waited need not record itself, because its successor saw it at the head in its own
-        // listing.
-        leave(own, recording: policy.isExclusive && hasWaited && parentIsOurs == true)
+
+        leave(own, recordingAt: recordingVersion)
     }
 
-    mutating func leave(_ own: OwnNode, recording: Bool = false) {
+    mutating func leave(_ own: OwnNode, recordingAt version: Int32? = nil) {
         transition(to: .leaving)
         touch = nil
         if injectedBugs.skipsCleanup, exitReason != .released { return finish() }
-        remove(own.name, recording: recording)
+        remove(own.name, recordingAt: version)
         // Delete the reader's znode after the writer's. Once the writer's znode is deleted, a pending downgrade
         // transaction fails and can no longer create the reader's.
         if let name = replacement?.name { remove(name) }
@@ -75,9 +74,9 @@ extension QueueMachine {
 
     // MARK: Deleting znodes
 
-    mutating func remove(_ name: String, recording: Bool = false) {
+    mutating func remove(_ name: String, recordingAt version: Int32? = nil) {
         pendingDeletes[name] = false
-        actions.append(.delete(name, recording: recording))
+        actions.append(.delete(name, recordingAt: version))
     }
 
     mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {

@@ -18,7 +18,7 @@ extension QueueMachine {
         case verify(String, step: Int)
         case flush(step: Int)
         case readNode(String, step: Int)
-        case delete(String, recording: Bool)
+        case delete(String, recordingAt: Int32? = nil)
 
         /// Creates the request for an action, or returns `nil` if the action needs no request.
         init?(_ action: Action) {
@@ -34,10 +34,10 @@ extension QueueMachine {
             case .verify(let own, let step): self = .verify(own.name, step: step)
             case .flush(let step): self = .flush(step: step)
             case .readNode(let name, let step): self = .readNode(name, step: step)
-            case .delete(let name, let recording): self = .delete(name, recording: recording)
+            case .delete(let name, let version): self = .delete(name, recordingAt: version)
             case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
                 .awaitSession, .abandonCreate, .discard, .touchFollowers, .checkTouch,
-                .reportOrphan, .reportTouchFailure, .positionLost, .end:
+                .reportOrphan, .reportTouchFailure, .recordHead, .startRenewal, .awaitRenewal, .positionLost, .end:
                 return nil
             }
         }
@@ -48,7 +48,8 @@ extension QueueMachine {
         case done
         case created(OwnNode)
         case names([String])
-        case data(ParentData)
+        /// `version` is `nil` unless the data may be overwritten.
+        case data(ParentData, version: Int32? = nil)
         case node(czxid: Int64, isOurs: Bool)
 
         /// - Parameter session: The ID of the session that sent the request.
@@ -57,7 +58,9 @@ extension QueueMachine {
             case .created(let path, let stat): self = .created(OwnNode(name: String(path.name), czxid: stat.czxid))
             case .children(let names, _): self = .names(names)
             case .stat(let stat): self = .node(czxid: stat.czxid, isOurs: stat.ephemeralOwner == session())
-            case .data(let data, _): self = .data(ParentData(data))
+            case .data(let bytes, let stat):
+                let data = ParentData(bytes)
+                self = .data(data, version: data.isDisposable(bytes) ? stat.version : nil)
             case .done, .acl, .committed: self = .done
             }
         }
@@ -83,7 +86,7 @@ extension QueueMachine.Action {
             true
         case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
             .awaitSession, .abandonCreate, .discard, .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure,
-            .positionLost, .end:
+            .recordHead, .startRenewal, .awaitRenewal, .positionLost, .end:
             false
         }
     }
@@ -111,8 +114,8 @@ extension QueueMachine.QueueRequest {
         case .verify(let name, _): .commit([.check(node(name), version: nil)])
         case .flush: .commit([.check(path, version: nil)])
         case .readNode(let name, _): .exists(node(name), watch: nil)
-        case .delete(let name, recording: false): .delete(node(name), version: nil)
-        case .delete(let name, recording: true): .commit(QueueWrite.deletion(of: name, in: path, recording: true))
+        case .delete(let name, recordingAt: nil): .delete(node(name), version: nil)
+        case .delete(let name, let version): .commit(QueueWrite.deletion(of: name, in: path, recordingAt: version))
         }
     }
 
@@ -127,7 +130,8 @@ extension QueueMachine.QueueRequest {
         case .list(let step), .listAndWatch(let step): .listed(step: step, response.flatMap(\.listing))
         case .createParents(let step): .parentsCreated(step: step, response.map { _ in })
         case .watch(let name): .watched(name, response.map { _ in })
-        case .readParent(let step): .parentRead(step: step, response.flatMap(\.parentData))
+        case .readParent(let step):
+            .parentRead(step: step, response.flatMap(\.parentData), version: try? response.get().parentVersion)
         case .touch(let name): .touched(name, response.map { _ in })
         case .replace(_, let reader): .replaced(reader, response.map { _ in })
         case .verify(_, let step): .verified(step: step, response.map { _ in })
@@ -157,8 +161,10 @@ extension QueueMachine.QueueResponse {
     }
 
     fileprivate var parentData: Result<ParentData, RequestFailure> {
-        if case .data(let data) = self { .success(data) } else { .failure(.unexpectedReply) }
+        if case .data(let data, _) = self { .success(data) } else { .failure(.unexpectedReply) }
     }
+
+    fileprivate var parentVersion: Int32? { if case .data(_, let version) = self { version } else { nil } }
 
     var node: Result<(czxid: Int64, isOurs: Bool), RequestFailure> {
         if case .node(let czxid, let isOurs) = self { .success((czxid, isOurs)) } else { .failure(.unexpectedReply) }

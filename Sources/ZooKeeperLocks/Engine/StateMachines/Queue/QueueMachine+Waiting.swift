@@ -12,9 +12,9 @@ import ZooKeeper
 ///
 /// The first listing may already show that the predecessor is the head. If it does not, the contender also watches the
 /// znode ahead of the predecessor, the *second predecessor*. When that znode is deleted, the contender reads the
-/// parent's data, which does not delay any grant. A holder that had to wait records its name there as the *last head*,
-/// in the transaction that deletes its znode. If the last head is the second predecessor or a later contender, then
-/// every contender ahead of the predecessor has left, because none can rejoin at its old position. Otherwise the
+/// parent's data, which does not delay any grant. Holders that had to wait record their names there as the *last head*,
+/// in the transaction that deletes their znodes. All contenders up to the last head have left, because none can rejoin at
+/// its old position. If that includes those ahead of the second predecessor, the predecessor is the head. Otherwise the
 /// contender lists the queue again.
 extension QueueMachine {
     struct Wait: Hashable, Sendable {
@@ -22,6 +22,8 @@ extension QueueMachine {
         var predecessor: ContenderName
         /// The contender ahead of the predecessor, for as long as it may still exist.
         var secondPredecessor: ContenderName?
+        /// See ``QueueView/requiredLastHead``.
+        var requiredLastHead: SequenceNumber?
         /// Whether the predecessor is known to be the head of the queue.
         var predecessorIsHead: Bool
         var predecessorIsGone = false
@@ -38,8 +40,8 @@ extension QueueMachine {
         }
         wait(
             Wait(
-                own: own, predecessor: predecessor, secondPredecessor: view.secondPredecessor, predecessorIsHead: isHead
-            ))
+                own: own, predecessor: predecessor, secondPredecessor: view.secondPredecessor,
+                requiredLastHead: view.requiredLastHead, predecessorIsHead: isHead))
     }
 
     private mutating func wait(_ wait: Wait) {
@@ -48,10 +50,7 @@ extension QueueMachine {
         watches.keep { needed.contains($0) }
         transition(to: .waiting(wait))
         requestMissingWatches()
-        // Read the parent now to learn whether this contender may record itself as the last head when it releases.
-        if wait.predecessorIsHead, policy.isExclusive, parentIsOurs == nil, isConnected {
-            actions.append(.readParent(step: step))
-        }
+        prepareRecording(for: wait)
         watchChildrenIfNeeded(wait)
     }
 
@@ -195,22 +194,25 @@ extension QueueMachine {
         parentReadFailure = failure
     }
 
-    mutating func parentRead(_ result: Result<ParentData, RequestFailure>) {
+    mutating func parentRead(_ result: Result<ParentData, RequestFailure>, _ version: Int32?) {
         var lastHead: ContenderName?
         if case .success(let data) = result {
             parentPermits = .some(data.permits)
-            // Recording the last head would overwrite the number of permits in a semaphore's parent.
-            parentIsOurs = data != .foreign && data.permits == nil
+            (recording.version, recording.hasRead) = (version, true)
             if case .ours(let head, _) = data { lastHead = head }
+            recordPredecessorIfOmitted(after: lastHead)
         } else {
             recordParentReadFailure(result)
         }
-        guard case .waiting(var wait) = phase, wait.isReadingParent, let second = wait.secondPredecessor else { return }
-        guard let lastHead, !lastHead.precedes(second) else { return begin(.list(wait.own)) }
+        guard case .waiting(var wait) = phase, wait.isReadingParent, wait.secondPredecessor != nil else { return }
+        // A later number comes from another znode at this path, whose data has been copied.
+        if let head = lastHead, wait.predecessor.precedes(head) { lastHead = nil }
+        guard case .success = result, wait.requiredLastHead.map({ lastHead?.sequence.precedes($0) == false }) ?? true
+        else { return begin(.list(wait.own)) }
         wait.isReadingParent = false
         wait.secondPredecessor = nil
         wait.predecessorIsHead = true
-        if !lastHead.precedes(wait.predecessor) { wait.predecessorIsGone = true }
+        if lastHead?.sequence == wait.predecessor.sequence { wait.predecessorIsGone = true }
         advance(wait)
     }
 

@@ -19,7 +19,7 @@ struct QueueMachine: Sendable {
     struct OwnNode: Hashable, Sendable {
         var name: String
         /// The ID of the transaction that created the znode. It increases with every grant, even if the parent is
-        /// recreated, the ZooKeeper leader changes or the sequence number wraps around.
+        /// recreated or the ZooKeeper leader changes.
         var czxid: Int64
     }
 
@@ -49,6 +49,8 @@ struct QueueMachine: Sendable {
     static let allChildren = ""
     /// The step number reserved for the final listing that a contender requests as it leaves.
     static let refreshPositionStep = -1
+    /// The step number reserved for the pause after which a call that does not wait stops waiting for a renewal.
+    static let renewalLimitStep = -2
 
     // Configuration.
 
@@ -60,6 +62,8 @@ struct QueueMachine: Sendable {
     let injectedBugs: InjectedBugs
     /// Whether the driver needs the position of a contender that is alone in its queue.
     var reportsUncontendedPosition = true
+    /// How many sequence numbers each entry of this kind uses up, which is 1 or 2.
+    var numbersPerEntry: UInt8 = 1
     /// Changes at most once, when a writer downgrades to a reader.
     var policy: QueuePolicy
 
@@ -102,9 +106,7 @@ struct QueueMachine: Sendable {
     var parentAttempts = 0
     /// The number of consecutive listings which showed that the requested permits can never be granted.
     var unsatisfiableListings: UInt8 = 0
-    /// Whether the last head may be recorded in the parent's data. This is allowed if this library wrote the data and
-    /// the path does not belong to a semaphore. The value is `nil` until the parent has been read.
-    var parentIsOurs: Bool?
+    var recording = Recording()
     /// The number of permits stored in the parent. The outer optional is `nil` until the parent has been read, and the
     /// inner one is `nil` if the parent stores no number.
     var parentPermits: Int??
@@ -166,8 +168,9 @@ struct QueueMachine: Sendable {
         case .watched(let name, let result): watched(name, result)
         case .changed(let name, let kind): changed(name, kind)
         case .revocationRequested(let name, let request): revocationRequested(name, request)
-        case .parentRead(let step, let result):
-            if step == self.step { parentRead(result) } else { recordParentReadFailure(result) }
+        case .holdBecameLong: holdBecameLong()
+        case .parentRead(let step, let result, let version):
+            if step == self.step { parentRead(result, version) } else { recordParentReadFailure(result) }
         case .predecessorYielded(let name): predecessorYielded(name)
         case .touched(let name, let result): touched(name, result)
         case .listingShared(let queue): listingShared(queue)
@@ -187,7 +190,7 @@ struct QueueMachine: Sendable {
         case .giveUp(let reason): giveUp(reason)
         case .foundBusy(_, let position):
             lastKnownPosition = position
-            giveUp(.unavailable)
+            if onlyIfAvailable { giveUp(.unavailable) }
         case .cleanupTimedOut: reportExit()
         case .release: release()
         case .parentsCreated, .verified, .flushed, .nodeRead: break
@@ -210,7 +213,7 @@ struct QueueMachine: Sendable {
             reportPositionLost()
         case .enter:
             // The parent may have been recreated with different data in the meantime.
-            parentIsOurs = nil
+            recording = Recording()
             (parentPermits, parentReadFailure) = (nil, nil)
             (touch, touchScope) = (nil, .own)
             phase = .entering(created: nil, listed: nil)
@@ -259,6 +262,7 @@ struct QueueMachine: Sendable {
     }
 
     private mutating func paused(_ step: Int) {
+        if step == Self.renewalLimitStep { return giveUp(.unavailable) }
         if step == self.step {
             switch phase {
             case .awaitingRetry(let next), .delayed(let next): begin(next)
@@ -323,7 +327,7 @@ extension QueueMachine {
         /// no contender blocks this one, otherwise `waiting` or `firstWaiter`; `creatingParents` if the path does not
         /// exist; `recovering` if the response is lost.
         case entering(created: Result<OwnNode, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?)
-        /// The lock's path is being created. Next: `entering`.
+        /// The lock's path is being created or renewed. Next: `entering`.
         case creatingParents
         /// The queue is being listed again because the last listing is inconclusive or out of date. Next: the same
         /// phases as after `entering`.
@@ -391,7 +395,10 @@ extension QueueMachine {
         case changed(String, WatchEvent.Kind)
         /// Another client has written a revocation request to this znode, which belongs to the contender.
         case revocationRequested(String, RevocationRequest)
-        case parentRead(step: Int, Result<ParentData, RequestFailure>)
+        /// `version` is `nil` unless the parent's data may be overwritten.
+        case parentRead(step: Int, Result<ParentData, RequestFailure>, version: Int32? = nil)
+        /// The contender has held the lock for so long that a further read costs little in comparison.
+        case holdBecameLong
         /// The result of touching the contender's znode.
         case touched(String, Result<Void, RequestFailure>)
         /// The session has listed the semaphore's queue, for any of its contenders.
@@ -418,7 +425,8 @@ extension QueueMachine {
         case suspended
         case sessionEnded(ZooKeeperError.Code)
         case giveUp(ExitReason)
-        /// Replaces `enter` if an ``AvailabilityCheck`` has shown that the contender would have to wait.
+        /// Replaces `enter` if an ``AvailabilityCheck`` has shown that the contender would have to wait. Also reports the
+        /// contenders that delay the renewal of an exhausted path.
         case foundBusy(queue: Int, QueueView.Ahead)
         /// The caller has released the lock or stopped waiting, and its wait for the clean-up has timed out.
         case cleanupTimedOut
@@ -434,11 +442,17 @@ extension QueueMachine {
         /// ``QueueMachine/allChildren``.
         case listAndWatch(step: Int)
         case createParents(step: Int)
+        /// Renew the path in the background, unless it was created after the transaction `czxid`.
+        case startRenewal(czxid: Int64)
+        /// Do the same for an exhausted path, and send `parentsCreated` with the result.
+        case awaitRenewal(czxid: Int64, step: Int)
         /// Read a znode and watch it. `exists` is unsuitable because it leaves a watch behind if the znode is missing,
         /// and because it reports no events for a znode that the contender has no permission to read.
         case watch(String)
         /// Read the parent's data.
         case readParent(step: Int)
+        /// Record another contender as the last head, without retrying.
+        indirect case recordHead(HeadRecord)
         /// Rewrite the contender's znode with the same data, so that its watchers list the queue again.
         case touch(String)
         /// Touch the znodes of these waiters, without retrying or reporting a result.
@@ -458,9 +472,9 @@ extension QueueMachine {
         /// Leave a create request that has not been executed to ``LeftoverNodes``.
         case abandonCreate(prefix: String)
         case readNode(String, step: Int)
-        /// Delete a znode. If `recording` is true, the same transaction records the znode in the parent's data as the
-        /// last head.
-        case delete(String, recording: Bool)
+        /// Delete a znode. If `recordingAt` is set, the same transaction records the znode as the last head, and fails
+        /// unless the parent has that version.
+        case delete(String, recordingAt: Int32? = nil)
         /// Leave a znode whose delete has failed to ``LeftoverNodes``, and send `deleted` with its final result.
         case discard(String)
         /// The body has ended. If the next contender uses the same session, it can be notified before the znode is

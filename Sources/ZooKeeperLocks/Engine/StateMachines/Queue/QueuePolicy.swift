@@ -70,7 +70,9 @@ struct QueuePolicy: Hashable, Sendable {
         guard let held, ahead.contains(where: { $0.sequence == held.last }) else { return nil }
         let isStuck =
             reserve + weight(own) + held.permits > permits
-            || ahead.contains { held.last.precedes($0.sequence) && weight($0) + held.permits > permits }
+            || ahead.contains {
+                held.last.precedes($0.sequence) && weight($0) + held.permits > permits && !$0.isRenewalMarker
+            }
         return isStuck ? .ownPermits(held.permits) : nil
     }
 

@@ -33,6 +33,9 @@ struct QueueView: Hashable, Sendable {
     var predecessor: ContenderName?
     /// The next blocking contender ahead of the predecessor, or `nil` if there is none or watching it would not help.
     var secondPredecessor: ContenderName?
+    /// The lowest last head which shows that the predecessor is the head once the second predecessor has been deleted, or
+    /// `nil` if that deletion shows it by itself.
+    var requiredLastHead: SequenceNumber?
     /// The first contender in the queue, which holds the lock or is next to hold it.
     var head: ContenderName
     var grantCondition = GrantCondition.now
@@ -49,17 +52,19 @@ struct QueueView: Hashable, Sendable {
         _ queue: QueueListing, own: ContenderName?, policy: QueuePolicy = .exclusive,
         injectedBugs: InjectedBugs = .none
     ) {
-        guard let own, let ahead = queue.ahead(of: own, injectedBugs) else { return nil }
+        guard let own, let ahead = queue.ahead(of: own) else { return nil }
         self.ahead = ahead.count
         head = ahead.first ?? own
         hasFollowers = queue.contenders.count > ahead.count + 1
         for contender in ahead.reversed() where policy.isBlocked(by: contender, injectedBugs: injectedBugs) {
-            guard predecessor != nil else {
+            if predecessor == nil {
                 predecessor = contender
-                continue
+            } else if secondPredecessor == nil, policy.isConclusive(contender) {
+                secondPredecessor = contender
+            } else {
+                (secondPredecessor, requiredLastHead) = (secondPredecessor ?? contender, contender.sequence)
+                break
             }
-            secondPredecessor = contender
-            break
         }
         guard let predecessor else { return }
         if let permits = policy.permits {

@@ -175,7 +175,7 @@ import ZooKeeper
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
-        #expect(actions == [abandon(1), .removeAll(nodes([5]), recording: [])])
+        #expect(actions == [abandon(1), .removeAll(nodes([5]), recording: [:])])
         #expect(machine.handle(.removedAll(.success(()))) == [create(Harness.nextUUID), .list(step: 3)])
     }
 
@@ -183,7 +183,7 @@ import ZooKeeper
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5), Harness.name(6)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([Harness.name(9), Harness.name(10)])))
-        guard case .removeAll(let removed, [], _) = actions.first else { return #expect(Bool(false), "\(actions)") }
+        guard case .removeAll(let removed, [:], _) = actions.first else { return #expect(Bool(false), "\(actions)") }
         #expect(removed.count == 4)
     }
 
@@ -200,7 +200,7 @@ import ZooKeeper
         #expect(machine.handle(.giveUp(.cancelled)) == [])
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([Harness.name(9)])))
-        #expect(actions == [.removeAll(nodes([5, 9]), recording: [])])
+        #expect(actions == [.removeAll(nodes([5, 9]), recording: [:])])
         #expect(machine.handle(.removedAll(.success(()))) == [.reportExit(.cancelled, queue: nil, nil), .end])
     }
 
@@ -219,7 +219,7 @@ import ZooKeeper
         _ = machine.handle(.flushed(step: 3, .success(())))
         _ = machine.handle(.listed(step: 3, queue: 0, .success([Harness.other(1), Harness.name(5)])))
         let removal = machine.handle(.listed(step: 3, queue: 1, .success([Harness.other(1)])))
-        #expect(removal == [.removeAll(nodes([5]), recording: [])])
+        #expect(removal == [.removeAll(nodes([5]), recording: [:])])
         #expect(machine.handle(.removedAll(.success(()))) == [create(Harness.nextUUID), .list(step: 4)])
     }
 
@@ -248,7 +248,7 @@ import ZooKeeper
         var (machine, _) = placed()
         _ = machine.handle(.inQueue(0, .watched(Harness.name(5), .success(()))))
         #expect(machine.handle(.inQueue(0, .changed(Harness.name(5), .deleted))) == [.lose(.nodeDeleted)])
-        #expect(machine.handle(.release) == [.removeAll(nodes([5, 9]), recording: [], first: [0, 1])])
+        #expect(machine.handle(.release) == [.removeAll(nodes([5, 9]), recording: [:], first: [0, 1])])
         let individualDeletes = machine.handle(.removedAll(.failure(RequestFailure(.noNode, failedOperation: 0))))
         #expect(individualDeletes == [.discard(nodes([5, 9])[0]), .discard(nodes([5, 9])[1])])
         _ = machine.handle(.removed(nodes([5, 9])[0]))
@@ -263,7 +263,7 @@ import ZooKeeper
         let yields = nodes([5, 9]).map {
             Machine.Action.inQueue($0.queue, .yield(.init(name: $0.name, czxid: Self.czxid)))
         }
-        #expect(machine.handle(.release) == yields + [.removeAll(nodes([5, 9]), recording: [], first: [0, 1])])
+        #expect(machine.handle(.release) == yields + [.removeAll(nodes([5, 9]), recording: [:], first: [0, 1])])
         #expect(machine.handle(.suspended) == [.reportExit(.released, queue: nil, nil)])
         #expect(
             machine.handle(.removedAll(.failure(Harness.unknown))) == [
@@ -275,7 +275,7 @@ import ZooKeeper
 
     @Test func oneUnavailableLockLeavesAllQueues() {
         let (machine, actions) = placed(ahead: [1], onlyIfAvailable: true)
-        #expect(actions.contains(.removeAll(nodes([5, 9]), recording: [], first: [0])))
+        #expect(actions.contains(.removeAll(nodes([5, 9]), recording: [:], first: [0])))
         #expect(!actions.contains(where: isGrant))
         #expect(machine.exitReason == .unavailable && machine.exitQueue == 1)
     }
@@ -299,7 +299,7 @@ import ZooKeeper
             _ = machine.handle(.created(.success(.init(names: [Harness.name(5)], czxid: 7))))
             _ = machine.handle(.listed(step: 1, queue: 0, .success([Harness.name(5)])))
             #expect(
-                machine.handle(.layoutRead(step: 1, .success(found))) == [.removeAll(nodes([5]), recording: [])])
+                machine.handle(.layoutRead(step: 1, .success(found))) == [.removeAll(nodes([5]), recording: [:])])
             #expect(machine.exitReason == .stripeLayoutMismatch(expected: layout, found: found))
         }
     }

@@ -12,7 +12,7 @@ import ZooKeeperTestKit
         return "_c_\(identifier)-lock-" + (number < 0 ? "-" : "") + zeros + digits
     }
 
-    /// Contenders are ordered by sequence number and then by name, anywhere in the wrapping range of sequence numbers.
+    /// Contenders are ordered by sequence number and then by name, anywhere in the range of sequence numbers.
     @Test func aheadReturnsPrecedingContendersInOrder() throws {
         var generator = SeededGenerator(seed: 7)
         let places: [Int32] = [.min, .max, 0, -1, 1 << 30, -(1 << 30)]

@@ -140,7 +140,7 @@ import ZooKeeper
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
-        #expect(harness.list(.failure(RequestFailure(.notAuthorized))) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.list(.failure(RequestFailure(.notAuthorized))) == [.delete(Harness.name(5))])
         harness.send(.deleted(name: Harness.name(5), .success(())))
         #expect(harness.exitReasons == [.failed(RequestFailure(.notAuthorized), operation: "children")])
         #expect(harness.isEnded)
@@ -164,18 +164,17 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func exhaustedSequenceNumbersFailAcquire() {
+    @Test(arguments: [Int32.max, .min, -1]) func contenderWithARepeatableNumberLeavesUntilThePathIsRenewed(
+        number: Int32
+    ) {
         var harness = Harness()
         harness.enter()
-        harness.create(.success(Harness.own(.max)))
-        #expect(
-            harness.list(.success([Harness.name(.max), Harness.other(.max)])) == [
-                .delete(Harness.name(.max), recording: false)
-            ])
-        harness.send(.deleted(name: Harness.name(.max), .success(())))
-        guard case .failed(let failure, _) = harness.exitReasons.first else { return #expect(Bool(false)) }
-        #expect(failure.code == .sequenceExhausted)
-        #expect(!harness.isGranted)
+        let own = Harness.own(number)
+        harness.create(.success(own))
+        #expect(harness.list(.success([own.name])) == [.delete(own.name), .awaitRenewal(czxid: own.czxid, step: 2)])
+        #expect(harness.send(.deleted(name: own.name, .success(()))) == [])
+        let prefix = ContenderName.prefix(uuid: RandomUUID.successor(of: Harness.uuid))
+        #expect(harness.send(.parentsCreated(step: 2, .success(()))) == [.create(prefix: prefix), .list(step: 3)])
     }
 
     @Test func expiryWhileWaitingEntersInTheNextSession() {

@@ -21,7 +21,7 @@ import ZooKeeper
         #expect(actions.contains(.grant(own)))
         #expect(!actions.contains { if case .list = $0 { true } else { false } })
         let released = harness.send(.release)
-        #expect(released.contains(.delete(own.name, recording: false)))
+        #expect(released.contains(.delete(own.name)))
         #expect(harness.machine.firstNode?.string == own.name)
     }
 
@@ -58,7 +58,7 @@ import ZooKeeper
         let givenUp = harness.send(.giveUp(.cancelled))
         #expect(givenUp == [])
         let actions = harness.send(.created(.success(own), isFirst: isFirst))
-        #expect(actions == [.delete(own.name, recording: false)])
+        #expect(actions == [.delete(own.name)])
         let ended = harness.send(.deleted(name: own.name, .success(())))
         #expect(ended == [.reportExit(.cancelled, nil), .end])
     }
@@ -68,7 +68,7 @@ import ZooKeeper
         var harness = entered()
         harness.send(.giveUp(.timedOut))
         let actions = harness.send(.created(.success(own)))
-        #expect(actions == [.list(step: QueueMachine.refreshPositionStep), .delete(own.name, recording: false)])
+        #expect(actions == [.list(step: QueueMachine.refreshPositionStep), .delete(own.name)])
         harness.send(.listed(step: QueueMachine.refreshPositionStep, .success([Harness.other(4), own.name])))
         let ended = harness.send(.deleted(name: own.name, .success(())))
         #expect(ended == [.reportExit(.timedOut, .init(count: 1, head: Harness.other(4))), .end])

@@ -6,20 +6,32 @@ import ZooKeeper
 @Suite struct QueueMachineLeavingTests {
     @Test func releaseDeletesOnlyOwnNode() {
         var harness = Harness.held()
-        #expect(harness.send(.release) == [.yield(Harness.own(5)), .delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.release) == [.yield(Harness.own(5)), .delete(Harness.name(5))])
         #expect(
             harness.send(.deleted(name: Harness.name(5), .success(()))) == [
                 .reportExit(.released, harness.machine.lastKnownPosition), .end,
             ])
     }
 
-    @Test func holderThatWaitedRecordsLastHeadUnlessParentIsForeign() {
-        for (data, recording) in [(ParentData.ours(lastHead: nil), true), (.foreign, false)] {
-            var harness = Harness.waiting()
-            harness.send(.parentRead(step: 1, .success(data)))
-            harness.send(.changed(Harness.other(1), .deleted))
-            #expect(harness.send(.release).last == .delete(Harness.name(5), recording: recording))
-        }
+    @Test(arguments: [7, nil] as [Int32?]) func longHoldIsRecordedAtTheVersionThatItReadsAgain(version: Int32?) {
+        var harness = Harness.waiting()
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil)), version: 6))
+        harness.send(.changed(Harness.other(1), .deleted))
+        #expect(harness.send(.holdBecameLong) == [.readParent(step: 1)])
+        harness.send(.parentRead(step: 1, .success(version == nil ? .foreign : .ours(lastHead: nil)), version: version))
+        #expect(harness.send(.release).last == .delete(Harness.name(5), recordingAt: version))
+    }
+
+    @Test(arguments: [(4, 5, 6), (2, 5, 6), (5, 6, nil), (3, 5, nil)] as [(Int32, Int32, Int32?)])
+    func shortHoldIsRecordedOnlyIfThatOfThePredecessorIsNot(predecessor: Int32, own: Int32, version: Int32?) {
+        var harness = Harness()
+        harness.enter()
+        harness.create(.success(Harness.own(own)))
+        harness.list(.success([Harness.other(predecessor), Harness.name(own)]))
+        harness.send(.watched(Harness.name(own), .success(())))
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil)), version: 6))
+        harness.send(.predecessorYielded(Harness.other(predecessor)))
+        #expect(harness.send(.release).last == .delete(Harness.name(own), recordingAt: version))
     }
 
     @Test func nodeIsDeletedEvenIfRecordingLastHeadIsDenied() {
@@ -59,7 +71,7 @@ import ZooKeeper
         // The delete request waits for a connection, but the caller is resumed immediately.
         #expect(
             harness.send(.release) == [
-                .yield(Harness.own(5)), .delete(Harness.name(5), recording: false),
+                .yield(Harness.own(5)), .delete(Harness.name(5)),
                 .reportExit(.released, harness.machine.lastKnownPosition),
             ])
     }
@@ -76,7 +88,7 @@ import ZooKeeper
     @Test(arguments: [QueueMachine.ExitReason.timedOut, .cancelled])
     func aWaiterThatGivesUpLeavesNoNode(reason: QueueMachine.ExitReason) {
         var harness = Harness.waiting()
-        #expect(harness.send(.giveUp(reason)).last == .delete(Harness.name(5), recording: false))
+        #expect(harness.send(.giveUp(reason)).last == .delete(Harness.name(5)))
         #expect(harness.exitReasons.isEmpty)
         harness.send(.deleted(name: Harness.name(5), .success(())))
         #expect(harness.exitReasons == [reason])
@@ -96,7 +108,7 @@ import ZooKeeper
         #expect(harness.send(.deleted(name: writer, .failure(Harness.unknown))) == [.discard(writer)])
         harness.send(.deleted(name: reader, .failure(RequestFailure(.noNode))))
         let actions = harness.send(.deleted(name: writer, .failure(RequestFailure(.noNode))))
-        #expect(actions == [.delete(reader, recording: false)])
+        #expect(actions == [.delete(reader)])
         harness.send(.deleted(name: reader, .success(())))
         #expect(harness.isEnded)
     }
@@ -106,7 +118,7 @@ import ZooKeeper
         harness.enter()
         harness.create(.success(Harness.own(5)))
         harness.list(.success([Harness.other(1), Harness.other(2), Harness.name(5)]))
-        #expect(harness.send(.giveUp(.timedOut)) == [.list(step: -1), .delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.giveUp(.timedOut)) == [.list(step: -1), .delete(Harness.name(5))])
         harness.send(.listed(step: -1, .success([Harness.other(2), Harness.name(5)])))
         let actions = harness.send(.deleted(name: Harness.name(5), .success(())))
         guard case .reportExit(.timedOut, let ahead) = actions.first else { return #expect(Bool(false), "\(actions)") }
@@ -121,7 +133,7 @@ import ZooKeeper
         harness.list(.success([Harness.other(1), Harness.other(2), Harness.other(3), Harness.name(5)]))
         harness.send(.watched(Harness.other(3), .success(())))
         #expect(harness.send(.changed(Harness.other(3), .deleted)) == [.list(step: 2)])
-        #expect(harness.send(.giveUp(.timedOut)) == [.list(step: -1), .delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.giveUp(.timedOut)) == [.list(step: -1), .delete(Harness.name(5))])
         harness.send(.listed(step: -1, .success([Harness.other(2), Harness.name(5)])))
         let actions = harness.send(.deleted(name: Harness.name(5), .success(())))
         #expect(actions.first == .reportExit(.timedOut, QueueView.Ahead(count: 1, head: Harness.other(2))))
@@ -132,7 +144,7 @@ import ZooKeeper
         harness.enter()
         #expect(harness.send(.giveUp(.cancelled)) == [])
         harness.create(.success(Harness.own(5)))
-        #expect(harness.list(.success([Harness.name(5)])) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.list(.success([Harness.name(5)])) == [.delete(Harness.name(5))])
         #expect(!harness.isGranted)
         harness.send(.deleted(name: Harness.name(5), .success(())))
         #expect(harness.exitReasons == [.cancelled])
@@ -181,7 +193,7 @@ import ZooKeeper
         harness.create(.success(Harness.own(5)))
         #expect(
             harness.list(.success([Harness.other(1), Harness.name(5)])).last
-                == .delete(Harness.name(5), recording: false))
+                == .delete(Harness.name(5)))
         harness.send(.deleted(name: Harness.name(5), .success(())))
         #expect(harness.exitReasons == [.unavailable])
         #expect(harness.isEnded)

@@ -77,7 +77,7 @@ import ZooKeeper
         var harness = recovering()
         harness.send(.giveUp(.cancelled))
         harness.send(.flushed(step: 2, .success(())))
-        #expect(harness.list(.success([Harness.name(5)])) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.list(.success([Harness.name(5)])) == [.delete(Harness.name(5))])
         harness.send(.deleted(name: Harness.name(5), .success(())))
         #expect(harness.exitReasons == [.cancelled])
         #expect(harness.isEnded)
@@ -96,6 +96,6 @@ import ZooKeeper
         harness.send(.flushed(step: 2, .success(())))
         harness.list(.success([Harness.name(5)]))
         harness.send(.giveUp(.timedOut))
-        #expect(harness.send(.nodeRead(step: 3, node(77))) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.nodeRead(step: 3, node(77))) == [.delete(Harness.name(5))])
     }
 }

@@ -43,7 +43,7 @@ import ZooKeeper
         let own = name(5, single, isOwn: true)
         harness.create(.success(.init(name: own, czxid: 1005)))
         harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil, permits: 3))))
-        #expect(harness.list(.success([own])) == [.delete(own, recording: false)])
+        #expect(harness.list(.success([own])) == [.delete(own)])
         harness.send(.deleted(name: own, .success(())))
         #expect(harness.exitReasons == [.permitCountMismatch(found: 3)])
         #expect(!harness.isGranted)
@@ -148,7 +148,7 @@ import ZooKeeper
     @Test func readerReleaseNeitherYieldsNorRecordsLastHead() {
         var harness = entered(.read, behind: [name(1, .read)])
         #expect(harness.isGranted)
-        #expect(harness.send(.release) == [.delete(name(5, .read, isOwn: true), recording: false)])
+        #expect(harness.send(.release) == [.delete(name(5, .read, isOwn: true))])
     }
 
     // MARK: Downgrade
@@ -212,7 +212,7 @@ import ZooKeeper
         // The downgrade may have been executed, so both znodes must be deleted.
         let actions = harness.send(.release)
         #expect(
-            actions.contains(.delete(writer, recording: false)) && actions.contains(.delete(reader, recording: false)))
+            actions.contains(.delete(writer)) && actions.contains(.delete(reader)))
     }
 
     @Test func downgradeFailsWhenSessionExpires() {
@@ -230,8 +230,8 @@ import ZooKeeper
         let actions = harness.send(.release)
         // There must be no local handoff, because the reader's znode may exist and block the next contender.
         #expect(!actions.contains { if case .yield = $0 { true } else { false } })
-        #expect(actions.contains(.delete(writer, recording: false)))
-        #expect(actions.contains(.delete(reader, recording: false)))
+        #expect(actions.contains(.delete(writer)))
+        #expect(actions.contains(.delete(reader)))
         #expect(actions.contains(.notifyDowngrade(.failure(RequestFailure(.noNode)))))
         harness.send(.deleted(name: reader, .failure(noNode)))
         #expect(!harness.isEnded)

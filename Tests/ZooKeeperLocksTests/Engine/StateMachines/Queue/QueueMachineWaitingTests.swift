@@ -112,12 +112,15 @@ import ZooKeeper
         #expect(harness.send(.parentRead(step: 1, .success(record))) == [grant])
     }
 
-    @Test(arguments: [
-        ParentData.foreign, .ours(lastHead: nil), .ours(lastHead: ContenderName(Harness.other(0))),
-    ]) func queueIsListedIfLastHeadIsInconclusive(_ data: ParentData) {
-        var harness = Harness.third()
-        harness.send(.changed(Harness.other(1), .deleted))
-        #expect(harness.send(.parentRead(step: 1, .success(data))) == [.list(step: 2)])
+    @Test(arguments: [(nil, false), (1, false), (2, true), (3, true), (1 << 30, false)] as [(Int32?, Bool)])
+    func queueIsListedUnlessLastHeadCoversTheThirdPredecessor(lastHead: Int32?, isConclusive: Bool) {
+        var harness = Harness()
+        harness.enter()
+        harness.create(.success(Harness.own(5)))
+        harness.list(.success([Harness.other(2), Harness.other(3), Harness.other(4), Harness.name(5)]))
+        harness.send(.watched(Harness.other(3), .failure(noNode)))
+        let data = ParentData.ours(lastHead: lastHead.flatMap { ContenderName(Harness.other($0)) })
+        #expect(harness.send(.parentRead(step: 1, .success(data))) == (isConclusive ? [] : [.list(step: 2)]))
     }
 
     @Test func yieldByLocalPredecessorGrantsLock() {
@@ -153,14 +156,14 @@ import ZooKeeper
     @Test func cancellationDuringQuorumWriteDeletesNode() {
         var harness = Harness.waiting()
         harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
-        #expect(harness.send(.giveUp(.cancelled)) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.giveUp(.cancelled)) == [.delete(Harness.name(5))])
     }
 
     @Test func leaseExpiryLosesLockAndReleaseDeletesNode() {
         var harness = Harness.held()
         #expect(harness.send(.leaseEnded(.leaseExpired)) == [.lose(.leaseExpired)])
         #expect(harness.send(.leaseEnded(.leaseExpired)) == [])
-        #expect(harness.send(.release) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.release) == [.delete(Harness.name(5))])
     }
 
     @Test func expiryWhileHoldingLosesTheLease() {
@@ -199,7 +202,7 @@ import ZooKeeper
         var harness = waitingWithoutWatches()
         #expect(
             harness.send(.watched(Harness.other(1), .failure(RequestFailure(.tooManyWatches))))
-                == [.delete(Harness.name(5), recording: false)])
+                == [.delete(Harness.name(5))])
         harness.send(.deleted(name: Harness.name(5), .success(())))
         #expect(harness.exitReasons == [.failed(RequestFailure(.tooManyWatches), operation: "get")])
     }
@@ -216,12 +219,4 @@ import ZooKeeper
         #expect(harness.send(.changed(Harness.other(0), .deleted)) == [])
     }
 
-    @Test func orderIsCorrectAcrossSequenceWraparound() {
-        // The sequence number after 2147483647 is -2147483648.
-        var harness = Harness()
-        harness.enter()
-        harness.create(.success(Harness.own(.min)))
-        let actions = harness.list(.success([Harness.name(.min), Harness.other(.max)]))
-        #expect(actions.contains(.watch(Harness.other(.max))))
-    }
 }

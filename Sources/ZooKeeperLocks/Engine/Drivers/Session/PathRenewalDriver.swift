@@ -1,0 +1,181 @@
+import Logging
+import Synchronization
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// Runs a session's ``PathRenewal`` attempts, at most one for each path, and keeps the calls that wait for them.
+final class PathRenewalDriver: Sendable {
+    /// A call that cannot enter the queue of an exhausted path.
+    struct Waiter: Sendable {
+        let call: any RequestOwner
+        /// When the call stops waiting for readers or holders of permits, which may themselves be waiting for it.
+        let sharingLimit: Uptime?
+        let onBusy: @Sendable (QueueView.Ahead) -> Void
+        let completion: @Sendable (Result<Void, RequestFailure>) -> Void
+    }
+
+    private struct Run {
+        var waiters: [Waiter] = []
+        var position: QueueView.Ahead?
+    }
+
+    private struct State {
+        var runs: [NodePath: Run] = [:]
+        var schedule = RenewalSchedule()
+        var gate = RenewalGate()
+
+        var isActive: Bool { !runs.isEmpty || !gate.isEmpty }
+    }
+
+    /// What the attempts for one path have in common. It must not retain the client.
+    private struct Context: Sendable {
+        let session: Session
+        let makeAttempt: @Sendable () -> PathRenewal
+    }
+
+    private static let maximumBackgroundRuns = 16
+
+    private let state = Locked(State())
+    private let isActive = Atomic(false)
+
+    /// Whether no path is being renewed, which every entry checks.
+    var isIdle: Bool { !isActive.load(ordering: .relaxed) }
+
+    /// Returns the failure with which an entry waits instead of being sent, if any.
+    func obstacle(toEntering path: NodePath) -> ZooKeeperError.Code? {
+        hasWaiters(for: path)
+            ? .sequenceExhausted : state.withLock { $0.gate.isClosed(for: path, at: .now) } ? .throttled : nil
+    }
+
+    func record(_ queue: QueueListing, of path: NodePath) {
+        guard queue.contenders.last?.sequence.needsRenewal == true || !isIdle else { return }
+        state.withLock { state in
+            state.gate.record(queue, of: path, at: .now)
+            isActive.store(state.isActive, ordering: .relaxed)
+        }
+    }
+
+    private func hasWaiters(for path: NodePath) -> Bool { state.withLock { $0.runs[path]?.waiters.isEmpty == false } }
+
+    /// Starts to renew a path, unless that is in progress. Without a waiter, recent failures postpone it.
+    func renew(
+        _ path: NodePath, in session: Session, for waiter: Waiter?, makeAttempt: @escaping @Sendable () -> PathRenewal
+    ) {
+        let (isNew, position) = state.withLock { state -> (Bool, QueueView.Ahead?) in
+            guard waiter != nil || state.schedule.isDue(path, at: .now) && state.runs.count < Self.maximumBackgroundRuns
+            else { return (false, nil) }
+            let isNew = state.runs[path] == nil
+            state.runs[path, default: Run()].waiters += waiter.map { [$0] } ?? []
+            isActive.store(true, ordering: .relaxed)
+            return (isNew, state.runs[path]?.position)
+        }
+        if let position { waiter?.onBusy(position) }
+        if isNew { start(Context(session: session, makeAttempt: makeAttempt), after: .zero) }
+    }
+
+    private func start(_ context: Context, after pause: Duration) {
+        TimerThread.shared.schedule(at: .now + pause) { [self] in
+            let attempt = context.makeAttempt()
+            perform(attempt.firstAction, of: attempt, since: .now, context)
+        }
+    }
+
+    private func perform(_ action: PathRenewal.Action, of attempt: PathRenewal, since start: Uptime, _ context: Context)
+    {
+        switch action {
+        case .finish(let outcome): finish(attempt, outcome, context)
+        case .send(let requests, after: .zero):
+            context.session.submitAll(requests) { [self] results in
+                var attempt = attempt
+                if hasWaiters(for: attempt.path) { attempt.isExhausted = true }
+                let action = attempt.handle(results, elapsed: .now - start)
+                updateWaiters(of: attempt)
+                perform(action, of: attempt, since: start, context)
+            }
+        case .send(let requests, let pause):
+            TimerThread.shared.schedule(at: .now + pause) { [self] in
+                perform(.send(requests), of: attempt, since: start, context)
+            }
+        }
+    }
+
+    /// Reports the queue to the waiting calls, and forgets those that have ended.
+    private func updateWaiters(of attempt: PathRenewal) {
+        let (waiters, previous) = state.withLock { state in
+            defer { state.runs[attempt.path]?.position = attempt.position }
+            return (state.runs[attempt.path]?.waiters ?? [], state.runs[attempt.path]?.position)
+        }
+        if let position = attempt.position {
+            let isShared = ContenderName(position.head).map { $0.claim != .exclusive && $0.claim != .write } == true
+            for waiter in waiters {
+                if previous == nil { waiter.onBusy(position) }
+                if isShared, let limit = waiter.sharingLimit, limit < .now {
+                    waiter.completion(.failure(.exhausted(Self.busyRemedy)))
+                }
+            }
+        }
+        // Other threads only append.
+        let remaining = waiters.filter { !$0.call.hasEnded }
+        state.withLock { $0.runs[attempt.path]?.waiters.replaceSubrange(waiters.indices, with: remaining) }
+    }
+
+    private func finish(_ attempt: PathRenewal, _ outcome: PathRenewal.Outcome, _ context: Context) {
+        let (session, path) = (context.session, attempt.path)
+        switch attempt.marker {
+        case .created(let node): session.discard(node)
+        case .unknown(let prefix): session.abandonCreate(of: prefix)
+        case nil: break
+        }
+        let hasEnded = if case .ended = session.connectionStatus { true } else { false }
+        let (waiters, warns) = state.withLock { state -> ([Waiter]?, Bool) in
+            let warns = state.schedule.record(outcome, of: path, at: .now)
+            if outcome.isTemporary, !hasEnded, state.runs[path]?.waiters.isEmpty == false {
+                return (nil, warns)
+            }
+            defer { isActive.store(state.isActive, ordering: .relaxed) }
+            return (state.runs.removeValue(forKey: path)?.waiters ?? [], warns)
+        }
+        var remedy: String?
+        if case .impossible(let text) = outcome { remedy = text + ", or delete the path while no client uses it" }
+        if outcome == .renewed {
+            session.logger.report(
+                .info, "renewed the sequence numbers of a lock's path", metadata: ["zookeeper.lock.path": "\(path)"])
+        } else if warns {
+            session.logger.report(
+                .warning,
+                "cannot renew a lock's path, which is running out of sequence numbers; \(remedy ?? Self.busyRemedy)",
+                metadata: ["zookeeper.lock.path": "\(path)"])
+        }
+        guard let waiters else { return start(context, after: .milliseconds(100)) }
+        // The end of the session reaches the calls separately.
+        for waiter in waiters where !hasEnded {
+            waiter.completion(remedy.map { .failure(.exhausted($0)) } ?? .success(()))
+        }
+    }
+
+    private static let busyRemedy = "let its queue become empty once, for example by briefly stopping its holders"
+}
+
+extension RequestFailure {
+    fileprivate static func exhausted(_ remedy: String) -> RequestFailure {
+        RequestFailure(
+            .sequenceExhausted,
+            detail: "the lock's path has used all 2^31 - 1 sequence numbers, and cannot be renewed; \(remedy)")
+    }
+}
+
+extension Session {
+    /// Sends the requests without waiting in between, and reports all results in the same order.
+    fileprivate func submitAll(_ requests: [Request], handler: @escaping @Sendable ([RequestResult]) -> Void) {
+        let results = Locked([RequestResult?](repeating: nil, count: requests.count))
+        for (index, request) in requests.enumerated() {
+            submitCounted(request, deadline: .now + timeout) { result in
+                let known = results.withLock { results in
+                    results[index] = result
+                    return results.compactMap { $0 }
+                }
+                if known.count == requests.count { handler(known) }
+            }
+        }
+    }
+}

@@ -1,0 +1,71 @@
+import ZooKeeper
+
+/// Decides whether a holder records itself as the last head when it releases the lock.
+///
+/// An application may store its own data in the parent at any time, so the record is conditional on a version that the
+/// contender has read. The version from its wait is still current unless its predecessor has recorded itself since.
+/// Reading it again would delay every short hold, so at most every second contender records one. That is enough for the
+/// waiters, which also watch their second predecessors. A longer hold reads the parent again, and is always recorded.
+///
+/// If the version is stale nevertheless, the release fails and is repeated without the record.
+extension QueueMachine {
+    struct Recording: Hashable, Sendable {
+        /// The parent's version, if it has been read and its data may be overwritten.
+        var version: Int32?
+        /// Whether the parent has been read since the predecessor became the head.
+        var hasRead = false
+        /// Whether that version is expected to be current at the release.
+        var isExpectedToMatch = false
+        var isLongHold = false
+        var predecessor = ""
+        var sawPredecessorWait = false
+    }
+
+    /// The parent's version on which the release is recorded, or `nil` if it is not recorded.
+    var recordingVersion: Int32? { policy.isExclusive && recording.isExpectedToMatch ? recording.version : nil }
+
+    mutating func prepareRecording(for wait: Wait) {
+        guard policy.isExclusive else { return }
+        if !wait.predecessorIsHead { recording = Recording(sawPredecessorWait: true) }
+        // This cannot be true for both a contender and its successor.
+        let (own, bit) = (SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0, Int32(numbersPerEntry))
+        recording.isExpectedToMatch = own & bit != 0 && wait.predecessor.sequence.rawValue & bit == 0
+        recording.predecessor = wait.predecessor.string
+        if wait.predecessorIsHead, !recording.hasRead, isConnected { actions.append(.readParent(step: step)) }
+    }
+
+    mutating func holdBecameLong() {
+        guard case .held(_, isLost: false) = phase, policy.isExclusive, recording.version != nil else { return }
+        (recording.version, recording.isExpectedToMatch, recording.isLongHold) = (nil, true, true)
+        actions.append(.readParent(step: step))
+    }
+
+    /// Makes up for the record that a short hold has omitted, because its time shows when a long hold began.
+    mutating func recordPredecessorIfOmitted(after lastHead: ContenderName?) {
+        guard exchange(&recording.isLongHold, with: false), case .held(let own, isLost: false) = phase,
+            let predecessor = ContenderName(recording.predecessor), lastHead != predecessor,
+            recording.sawPredecessorWait || lastHead?.sequence.rawValue == predecessor.sequence.rawValue &- 1,
+            let version = recording.version.take()
+        else { return }
+        actions.append(.recordHead(.init(head: predecessor.string, own: own.name, version: version, step: step)))
+    }
+
+    struct HeadRecord: Hashable, Sendable {
+        var head: String
+        var own: String
+        var version: Int32
+        var step: Int
+
+        /// The check keeps a late request from changing another znode at the same path.
+        func request(on path: NodePath) -> Request {
+            .commit([
+                .check(path.appending(unchecked: own), version: nil),
+                .set(path, data: ParentData.recording(head), version: version),
+            ])
+        }
+
+        var success: Event {
+            .parentRead(step: step, .success(.ours(lastHead: ContenderName(head))), version: version &+ 1)
+        }
+    }
+}

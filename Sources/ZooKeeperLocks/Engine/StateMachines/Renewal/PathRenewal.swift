@@ -1,0 +1,189 @@
+import ZooKeeper
+
+/// One attempt to give a lock's path new sequence numbers, by deleting and creating it in one transaction. It is a pure
+/// value, with no clock or I/O.
+///
+/// 1. It waits until the current contenders have left. A holder that stays for long therefore delays no other client.
+/// 2. It joins the queue with an exclusive contender, the *marker*, which every release waits for.
+/// 3. When the marker is first, it replaces the path, together with the waiters behind the marker, which then join again.
+///
+/// The transaction fails if any contender has joined or left, including the marker. It can therefore never remove a
+/// holder, however late it is executed, and needs no lease. On an exhausted path, the numbers do not show who is behind the
+/// marker, so the queue must empty first.
+///
+/// A renewal is so rare that it polls the queue, which works with every ACL and needs no watch.
+struct PathRenewal: Sendable {
+    enum Action: Sendable {
+        /// Send the requests in order after the pause, and pass their results to ``PathRenewal/handle(_:elapsed:)``.
+        case send([Request], after: Duration = .zero)
+        /// The attempt has ended. Remove its ``PathRenewal/marker``.
+        case finish(Outcome)
+    }
+
+    enum Outcome: Hashable, Sendable {
+        case renewed
+        /// Another client has renewed or deleted the path.
+        case unnecessary
+        /// A request has failed temporarily.
+        case interrupted
+        /// Another client is making an attempt, or a later one may delay fewer calls.
+        case postponed
+        /// Other contenders have stayed for too long.
+        case busy
+        /// The text says what an operator must change.
+        case impossible(String)
+    }
+
+    enum Marker: Hashable, Sendable {
+        case created(NodePath)
+        /// The create request with this path has an unknown outcome.
+        case unknown(NodePath)
+    }
+
+    private enum Phase: Sendable {
+        case listing
+        case entering
+        /// The ACL and data of these znodes are being read, followed by a listing.
+        case reading([NodePath])
+        case replacing([Transaction.Operation])
+    }
+
+    let path: NodePath
+    /// Whether calls are waiting for the renewal, because the path has no numbers left.
+    var isExhausted = false
+    private(set) var marker: Marker?
+    /// The contenders that delay the attempt, according to the latest listing.
+    private(set) var position: QueueView.Ahead?
+
+    private let czxid: Int64
+    private let entry: Request
+    private var phase = Phase.listing
+    /// The contenders of the first listing that are still in the queue.
+    private var observed: Set<String>?
+    /// The elapsed time at which the attempt stops waiting.
+    private var limit: Duration
+    private var raisesVersions = true
+    private var hasBeenFirst = false
+
+    /// - Parameters:
+    ///   - czxid: The transaction that created a contender with a high number. A path that is newer needs no renewal.
+    ///   - policy: The policy of that contender.
+    ///   - contents: The record and the ACL of the marker.
+    ///   - limit: How long to wait for the current contenders to leave.
+    init(
+        _ path: NodePath, czxid: Int64, policy: QueuePolicy, contents: QueueMachine.NodeContents, uuid: String,
+        limit: Duration
+    ) {
+        (self.path, self.czxid, self.limit) = (path, czxid, limit)
+        let uuid = ContenderName.renewalPrefix + uuid.dropFirst(ContenderName.renewalPrefix.count)
+        // Curator's readers wait only for a writer's name.
+        let claim: Claim = policy.claim == .read || policy.claim == .write ? .write : .exclusive
+        let prefix = ContenderName.prefix(uuid: policy.naming.identifier(uuid), claim: claim, naming: policy.naming)
+        entry = QueueMachine.QueueRequest.create(prefix: prefix).request(on: path, contents)
+    }
+
+    var firstAction: Action { .send([listing]) }
+
+    private var listing: Request { .children(path, watch: nil) }
+
+    /// - Parameter elapsed: The time since the first action.
+    mutating func handle(_ results: [RequestResult], elapsed: Duration) -> Action {
+        let replies: [Reply]
+        do throws(RequestFailure) {
+            replies = try results.map { result throws(RequestFailure) in try result.get() }
+        } catch {
+            return failed(error, elapsed)
+        }
+        switch replies.last {
+        case .children(let names, let stat):
+            guard stat.czxid <= czxid else { return .finish(.unnecessary) }
+            return listed(RenewalListing(names, at: path), replies, elapsed)
+        case .created(let node, _):
+            (marker, limit) = (.created(node), elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1))
+            return listAgain(elapsed, after: .zero)
+        case .committed:
+            marker = nil
+            return .finish(.renewed)
+        default: return .finish(.interrupted)
+        }
+    }
+
+    private mutating func listed(_ queue: RenewalListing, _ replies: [Reply], _ elapsed: Duration) -> Action {
+        if let child = queue.foreignChild { return .finish(.foreignChild(child)) }
+        position = queue.contenders.first.map { .init(count: queue.contenders.count, head: $0.string) }
+        let pause = min(.milliseconds(250), .milliseconds(2 + queue.contenders.count / 20) + elapsed / 8)
+        guard case .created(let node) = marker else {
+            let names = queue.contenders.map(\.string)
+            observed = observed?.intersection(names) ?? Set(names)
+            if !isExhausted, shouldPostpone(queue, elapsed) { return .finish(.postponed) }
+            guard mayEnter(queue) else { return listAgain(elapsed, after: pause) }
+            phase = .entering
+            return .send([entry])
+        }
+        guard let own = queue.markers.first(where: { $0.string == node.name }) else { return .finish(.interrupted) }
+        if !isExhausted, !queue.contenders.allSatisfy(\.isRemovable) { return .finish(.busy) }
+        guard queue.mayBeReplaced(by: own) else { return listAgain(elapsed, after: pause) }
+        // The lock is unused from now on.
+        if !exchange(&hasBeenFirst, with: true) { limit = elapsed + .seconds(1) }
+        guard case .reading(queue.copiedNodes) = phase else {
+            phase = .reading(queue.copiedNodes)
+            return .send(queue.copiedNodes.flatMap { [.getACL($0), .get($0, watch: nil)] } + [listing])
+        }
+        do throws(Outcome) {
+            let operations = try queue.replacement(with: replies, raisesVersions: raisesVersions).operations
+            phase = .replacing(operations)
+            return .send([.commit(operations)])
+        } catch {
+            return .finish(error)
+        }
+    }
+
+    private func mayEnter(_ queue: RenewalListing) -> Bool {
+        // An earlier release stays in the queue with such a number, and would wait for the marker that waits for it.
+        if queue.contenders.contains(where: \.sequence.mayRepeat) { return false }
+
+        return isExhausted || observed == [] && !queue.isPinned && queue.contenders.allSatisfy(\.isRemovable)
+    }
+
+    /// The marker delays calls that could share the lock. With long holds, hope for a quiet time until 3/4 of the numbers
+    /// are used.
+    private func shouldPostpone(_ queue: RenewalListing, _ elapsed: Duration) -> Bool {
+        guard queue.markers.isEmpty else { return true }
+        guard elapsed > .seconds(1), observed == [], let last = queue.contenders.last else { return false }
+        return last.claim != .exclusive && last.sequence.precedes(SequenceNumber(rawValue: 3 << 29))
+    }
+
+    private mutating func listAgain(_ elapsed: Duration, after pause: Duration) -> Action {
+        phase = .listing
+        return elapsed < limit ? .send([listing], after: pause) : .finish(.busy)
+    }
+
+    private mutating func failed(_ failure: RequestFailure, _ elapsed: Duration) -> Action {
+        if case .entering = phase, failure.outcomeIsUnknown { marker = entry.path.map(Marker.unknown) }
+        if failure.mayBeRetried || failure.code == .tooManyEphemeralNodes { return .finish(.interrupted) }
+        switch (phase, failure.code) {
+        case (.listing, .noNode), (.entering, .noNode): return .finish(.unnecessary)
+        case (_, .noNode), (_, .notEmpty), (_, .badVersion): return listAgain(elapsed, after: .zero)
+        case (.replacing(let operations), .notAuthorized):
+            let denied = operations.dropFirst(failure.failedOperation ?? 0).first
+            if case .set = denied {
+                raisesVersions = false
+                return listAgain(elapsed, after: .zero)
+            }
+            let parent = denied?.path.parent ?? .root
+            return .finish(.impossible("give a client of this lock the permissions 'create' and 'delete' on \(parent)"))
+        case (.replacing, .dataTooLarge):
+            return .finish(.impossible("shorten its queue or its data, which do not fit into one transaction"))
+        default: return .finish(.impossible("remove the cause of the error '\(failure.code)'"))
+        }
+    }
+}
+
+extension PathRenewal.Outcome: Error {
+    /// Whether another attempt can succeed without an operator.
+    var isTemporary: Bool { [.interrupted, .postponed, .busy].contains(self) }
+
+    static func foreignChild(_ child: NodePath) -> Self {
+        .impossible("delete or move \(child.string.sanitized), which does not belong to the lock")
+    }
+}

@@ -1,0 +1,26 @@
+import ZooKeeper
+
+/// Delays a session's entries while any client is replacing their path, because each would fail its transaction. It is a
+/// pure value.
+struct RenewalGate: Sendable {
+    /// The longest delay for one marker, whose client may have crashed.
+    private static let limit = Duration.milliseconds(500)
+    private static let maximumPaths = 64
+
+    private var markers: [NodePath: (name: ContenderName, end: Uptime)] = [:]
+
+    var isEmpty: Bool { markers.isEmpty }
+
+    func isClosed(for path: NodePath, at now: Uptime) -> Bool { markers[path].map { now < $0.end } ?? false }
+
+    /// A delayed entry still lists the queue, and so opens the gate again.
+    mutating func record(_ queue: QueueListing, of path: NodePath, at now: Uptime) {
+        guard let head = queue.contenders.first(where: { !PermitReserve.isReserveNode($0) }), head.isRenewalMarker
+        else {
+            return markers[path] = nil
+        }
+        guard markers[path]?.name != head else { return }
+        if markers.count == Self.maximumPaths { _ = markers.popFirst() }
+        markers[path] = (head, now + Self.limit)
+    }
+}

@@ -1,0 +1,78 @@
+import ZooKeeper
+
+/// The children of a lock's path, grouped by what a ``PathRenewal`` does with them.
+struct RenewalListing: Sendable {
+    /// The znodes of a scheduled job, which are children of its lock.
+    static let jobNodes = ["schedule", "schedule-history", "schedule-control"]
+
+    /// The holders and waiters, in queue order.
+    private(set) var contenders: [ContenderName] = []
+    /// The markers of all clients that are renewing the path.
+    private(set) var markers: [ContenderName] = []
+    /// The path, followed by this library's persistent children, all of which keep their data and ACLs.
+    private(set) var copiedNodes: [NodePath]
+    /// Any child that this library has not created for the lock.
+    private(set) var foreignChild: NodePath?
+    /// Whether the path has a temporary child, which is one of the `PathPins` or the test lock of `zklock doctor`.
+    private(set) var isPinned = false
+    private let path: NodePath
+
+    init(_ names: [String], at path: NodePath) {
+        (self.path, copiedNodes) = (path, [path])
+        for name in names {
+            switch ContenderName(name) {
+            case let marker? where marker.isRenewalMarker: markers.append(marker)
+            case let contender? where !PermitReserve.isReserveNode(contender): contenders.append(contender)
+            case nil
+            where name.hasPrefix("_p_") && name.utf8.count == 39
+                || name.hasPrefix("doctor-") && Int(name.dropFirst(7)) != nil:
+                isPinned = true
+            case nil where !Self.jobNodes.contains(name): foreignChild = path.appending(unchecked: name)
+            default: copiedNodes.append(path.appending(unchecked: name))
+            }
+        }
+        contenders.sort { $0.precedes($1) }
+        copiedNodes.sort { $0.string < $1.string }
+    }
+
+    /// Returns whether every contender is behind `marker`, and may be removed.
+    func mayBeReplaced(by marker: ContenderName) -> Bool {
+        !isPinned && contenders.allSatisfy { marker.sequence.precedes($0.sequence) && $0.isRemovable }
+    }
+
+    /// Returns the transaction that renews the path.
+    ///
+    /// - Parameter replies: The ACL and then the data of each of the ``copiedNodes``.
+    func replacement(with replies: [Reply], raisesVersions: Bool) throws(PathRenewal.Outcome) -> Transaction {
+        var copies: [(node: NodePath, data: [UInt8], acl: [ACL], version: Int32)] = []
+        for (index, node) in copiedNodes.enumerated() {
+            guard case .acl(let acl, _) = replies[2 * index], case .data(let data, let stat) = replies[2 * index + 1]
+            else { throw .interrupted }
+            guard node == path || Self.isOwnChild(node, data, stat) else { throw .foreignChild(node) }
+            guard (try? acl.checkHashes(of: node)) != nil else {
+                throw .impossible("give a client of this lock the permission 'admin' on \(node), to copy its ACL")
+            }
+            copies.append((node, ParentData.removingLastHead(from: data), acl, stat.version))
+        }
+        var transaction = Transaction()
+        // Watch events arrive in this order. A waiter must learn of its own deletion before that of a marker, which it
+        // would treat as a grant.
+        for name in contenders + markers { transaction.delete(path.appending(unchecked: name.string)) }
+        for copy in copies.reversed() { transaction.delete(copy.node, version: copy.version) }
+        for copy in copies {
+            transaction.recreate(copy.node, data: copy.data, acl: copy.acl, after: raisesVersions ? copy.version : nil)
+        }
+        return transaction
+    }
+
+    private static func isOwnChild(_ node: NodePath, _ data: [UInt8], _ stat: Stat) -> Bool {
+        guard stat.numChildren == 0, stat.ephemeralOwner == 0 else { return false }
+        return !jobNodes.contains(String(node.name)) || data.isEmpty || data.contains(#""format":1"#.utf8)
+    }
+}
+
+extension ContenderName {
+    /// Whether a contender behind a marker is certain to wait, and to join again if its znode is deleted. One of
+    /// go-zookeeper would take the lock instead.
+    var isRemovable: Bool { !sequence.mayRepeat && naming != .goZookeeper }
+}

@@ -1,0 +1,48 @@
+import ZooKeeper
+import ZooKeeperLocks
+
+/// The search of `zklock doctor` for paths that are running out of sequence numbers.
+enum PathAgeCheck {
+    /// Searches breadth first, because the oldest paths are those of recipes, and not their many keys or results.
+    static func findings(under root: NodePath, _ client: ZooKeeperClient) async -> [Finding] {
+        var (pending, findings, visited, isComplete) = ([root][...], [Finding](), 0, true)
+        while !pending.isEmpty, visited < DeadlockCheck.maximumZnodes {
+            let paths = pending.prefix(min(32, DeadlockCheck.maximumZnodes - visited))
+            (pending, visited) = (pending.dropFirst(paths.count), visited + paths.count)
+            for read in paths.map({ path in Task { await visit(path, client) } }) {
+                let (finding, children) = await read.value
+                findings += finding.map { [$0] } ?? []
+                pending += children ?? []
+                if children == nil { isComplete = false }
+            }
+        }
+        guard findings.isEmpty else { return findings }
+        let scope =
+            isComplete && pending.isEmpty ? "" : "; some znodes were not read, so also specify your busiest paths"
+        return [.ok("no path found under \(root) that is running out of sequence numbers\(scope)")]
+    }
+
+    /// Returns no children if they cannot be listed, or are too many to search.
+    private static func visit(_ path: NodePath, _ client: ZooKeeperClient) async -> (Finding?, [NodePath]?) {
+        do throws(ZooKeeperError) {
+            guard let stat = try await client.exists(path) else { return (nil, []) }
+            let finding = finding(for: path, stat)
+            guard stat.numChildren > 0 else { return (finding, []) }
+            guard stat.numChildren <= DeadlockCheck.maximumZnodes / 2 else { return (finding, nil) }
+            return (finding, (try? await client.children(path))?.sorted().map { path.appending(unchecked: $0) })
+        } catch {
+            return (nil, nil)
+        }
+    }
+
+    static func finding(for path: NodePath, _ stat: Stat) -> Finding? {
+        // A server counts creations, and reports twice that number less the remaining children, which can overflow.
+        let used = Int64(UInt32(bitPattern: stat.cversion &+ stat.numChildren) / 2)
+        guard used >= SequenceNumber.renewalPoint else { return nil }
+        return .warning(
+            "\(path) has used \(used * 100 / Int64(Int32.max))% of its sequence numbers",
+            "for a lock, upgrade its services to 0.8.0 and check their logs for 'cannot renew'; at 100%, earlier versions "
+                + "grant it to several clients. For a parent of keys or claims, delete it while it is empty and restore "
+                + "its ACL; at 100%, each new child causes a digest mismatch on the servers")
+    }
+}
