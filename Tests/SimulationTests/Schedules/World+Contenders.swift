@@ -134,7 +134,7 @@ extension World {
             return post(number, .created(.failure(RequestFailure(.sequenceExhausted))), of: entry)
         }
         if case .create = action, clients[client].renewalGate.isClosed(for: Self.path, at: uptime) {
-            return post(number, .created(.failure(RequestFailure(.throttled))), of: entry)
+            return post(number, .created(.failure(.renewalInProgress)), of: entry)
         }
         if let operation = QueueOperation(action) {
             if operation.isListing { contenders[number].hasListed = true }

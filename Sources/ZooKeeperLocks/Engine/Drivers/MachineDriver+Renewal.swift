@@ -5,12 +5,12 @@ extension MachineDriver {
     /// Returns the failure of an entry that is not sent yet, because it would disturb a renewal.
     func renewalObstacle(_ entry: Entry) -> RequestFailure? {
         guard !entry.services.renewals.isIdle else { return nil }
-        for (queue, path) in paths.enumerated() {
-            if let code = entry.services.renewals.obstacle(toEntering: path) {
-                return RequestFailure(code, failedOperation: queue)
-            }
+        if let queue = paths.firstIndex(where: entry.services.renewals.hasWaiters) {
+            return RequestFailure(.sequenceExhausted, failedOperation: queue)
         }
-        return nil
+        guard paths.contains(where: entry.services.renewals.isGateClosed) else { return nil }
+        ticket.reservation?.advance(to: .waiting)
+        return .renewalInProgress
     }
 
     func startRenewal(of queue: Int, czxid: Int64, _ entry: Entry?) {

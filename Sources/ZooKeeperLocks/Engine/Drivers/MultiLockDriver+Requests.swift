@@ -54,7 +54,10 @@ extension MultiLockDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
-        if let failure = renewalObstacle(entry) { return entry.post(.created(.failure(failure))) }
+        if let failure = renewalObstacle(entry) {
+            unpinPaths()
+            return entry.post(.created(.failure(failure)))
+        }
         let (isPinned, expectsEmptyQueues) = withCore { core in
             core.usedExtraSequenceNumber = false
             return (core.driverState.pins != nil, core.machine.expectsEmptyQueue)

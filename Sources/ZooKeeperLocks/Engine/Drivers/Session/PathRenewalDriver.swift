@@ -41,11 +41,7 @@ final class PathRenewalDriver: Sendable {
     /// Whether no path is being renewed, which every entry checks.
     var isIdle: Bool { !isActive.load(ordering: .relaxed) }
 
-    /// Returns the failure with which an entry waits instead of being sent, if any.
-    func obstacle(toEntering path: NodePath) -> ZooKeeperError.Code? {
-        hasWaiters(for: path)
-            ? .sequenceExhausted : state.withLock { $0.gate.isClosed(for: path, at: .now) } ? .throttled : nil
-    }
+    func isGateClosed(for path: NodePath) -> Bool { state.withLock { $0.gate.isClosed(for: path, at: .now) } }
 
     func record(_ queue: QueueListing, of path: NodePath) {
         guard queue.contenders.last?.sequence.needsRenewal == true || !isIdle else { return }
@@ -55,7 +51,7 @@ final class PathRenewalDriver: Sendable {
         }
     }
 
-    private func hasWaiters(for path: NodePath) -> Bool { state.withLock { $0.runs[path]?.waiters.isEmpty == false } }
+    func hasWaiters(for path: NodePath) -> Bool { state.withLock { $0.runs[path]?.waiters.isEmpty == false } }
 
     /// Starts to renew a path, unless that is in progress. Without a waiter, recent failures postpone it.
     func renew(

@@ -69,6 +69,12 @@ extension MultiLockMachine {
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
         case .failure(let failure) where failure.code == .sequenceExhausted:
             awaitRenewal(of: failure.failedOperation ?? 0, czxid: 0)
+        case .failure(.renewalInProgress):
+            for (queue, listed) in listings.listed.enumerated() {
+                if let end = try? listed?.get().end { lastKnownPosition = (queue, end) }
+            }
+            attempts = 0
+            retryLater(.enter)
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:

@@ -64,8 +64,7 @@ extension QueueListing {
             } else {
                 contenders.contains { policy.isBlocked(by: $0, injectedBugs: .none) }
             }
-        guard isBusy, !contenders.areOnlyRenewing, let head = contenders.first else { return nil }
-        return QueueView.Ahead(count: contenders.count, head: head.string)
+        return isBusy && !contenders.areOnlyRenewing ? end : nil
     }
 }
 

@@ -26,6 +26,9 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         self.init(names)
     }
 
+    /// The position of a contender that joined now, or `nil` if the queue is empty.
+    var end: QueueView.Ahead? { contenders.first.map { .init(count: contenders.count, head: $0.string) } }
+
     /// The contenders with sequence number 0, which include the znodes that reserve permits. See ``PermitReserve``.
     var numberedZero: ArraySlice<ContenderName> { contenders.prefix { $0.sequence.rawValue == 0 } }
 

@@ -114,6 +114,9 @@ extension QueueMachine {
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
         case .failure(let failure) where failure.code == .sequenceExhausted:
             awaitRenewal(czxid: 0)
+        case .failure(.renewalInProgress):
+            (attempts, lastKnownPosition) = (0, (try? listed.get())?.end ?? lastKnownPosition)
+            retryLater(.enter)
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:

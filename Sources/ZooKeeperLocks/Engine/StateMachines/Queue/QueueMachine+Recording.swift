@@ -5,7 +5,7 @@ import ZooKeeper
 /// An application may store its own data in the parent at any time, so the record is conditional on a version that the
 /// contender has read. The version from its wait is still current unless its predecessor has recorded itself since.
 /// Reading it again would delay every short hold, so at most every second contender records one. That is enough for the
-/// waiters, which also watch their second predecessors. A longer hold reads the parent again, and is always recorded.
+/// waiters, which also watch their second predecessors. A longer hold reads the parent again, and is then recorded too.
 ///
 /// If the version is stale nevertheless, the release fails and is repeated without the record.
 extension QueueMachine {
@@ -18,7 +18,7 @@ extension QueueMachine {
         var isExpectedToMatch = false
         var isLongHold = false
         var predecessor = ""
-        var sawPredecessorWait = false
+
     }
 
     /// The parent's version on which the release is recorded, or `nil` if it is not recorded.
@@ -26,7 +26,7 @@ extension QueueMachine {
 
     mutating func prepareRecording(for wait: Wait) {
         guard policy.isExclusive else { return }
-        if !wait.predecessorIsHead { recording = Recording(sawPredecessorWait: true) }
+        if !wait.predecessorIsHead { recording = Recording() }
         // This cannot be true for both a contender and its successor.
         let (own, bit) = (SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0, Int32(numbersPerEntry))
         recording.isExpectedToMatch = own & bit != 0 && wait.predecessor.sequence.rawValue & bit == 0
@@ -40,11 +40,13 @@ extension QueueMachine {
         actions.append(.readParent(step: step))
     }
 
-    /// Makes up for the record that a short hold has omitted, because its time shows when a long hold began.
+    /// Makes up for the record that a short hold has omitted, because the record's modification time shows when a long
+    /// hold began. A path's first contender has never waited, and so has omitted nothing.
     mutating func recordPredecessorIfOmitted(after lastHead: ContenderName?) {
         guard exchange(&recording.isLongHold, with: false), case .held(let own, isLost: false) = phase,
             let predecessor = ContenderName(recording.predecessor), lastHead != predecessor,
-            recording.sawPredecessorWait || lastHead?.sequence.rawValue == predecessor.sequence.rawValue &- 1,
+            policy.claim == .exclusive, predecessor.claim == .exclusive, predecessor.sequence.rawValue > 0,
+            predecessor.sequence.rawValue &+ 1 == SequenceNumber(ofName: own.name)?.rawValue,
             let version = recording.version.take()
         else { return }
         actions.append(.recordHead(.init(head: predecessor.string, own: own.name, version: version, step: step)))

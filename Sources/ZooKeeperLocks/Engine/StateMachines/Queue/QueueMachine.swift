@@ -262,7 +262,12 @@ struct QueueMachine: Sendable {
     }
 
     private mutating func paused(_ step: Int) {
-        if step == Self.renewalLimitStep { return giveUp(.unavailable) }
+        if step == Self.renewalLimitStep {
+            switch phase {
+            case .waiting, .firstWaiter: giveUp(.unavailable)
+            default: break
+            }
+        }
         if step == self.step {
             switch phase {
             case .awaitingRetry(let next), .delayed(let next): begin(next)

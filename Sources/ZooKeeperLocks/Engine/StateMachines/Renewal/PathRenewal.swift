@@ -122,9 +122,12 @@ struct PathRenewal: Sendable {
         }
         guard let own = queue.markers.first(where: { $0.string == node.name }) else { return .finish(.interrupted) }
         if !isExhausted, !queue.contenders.allSatisfy(\.isRemovable) { return .finish(.busy) }
+        if queue.contenders.first?.precedes(own) != true, !exchange(&hasBeenFirst, with: true) {
+            // The lock is unused from now on.
+            limit = elapsed + .seconds(1)
+        }
         guard queue.mayBeReplaced(by: own) else { return listAgain(elapsed, after: pause) }
-        // The lock is unused from now on.
-        if !exchange(&hasBeenFirst, with: true) { limit = elapsed + .seconds(1) }
+
         guard case .reading(queue.copiedNodes) = phase else {
             phase = .reading(queue.copiedNodes)
             return .send(queue.copiedNodes.flatMap { [.getACL($0), .get($0, watch: nil)] } + [listing])
@@ -145,8 +148,8 @@ struct PathRenewal: Sendable {
         return isExhausted || observed == [] && !queue.isPinned && queue.contenders.allSatisfy(\.isRemovable)
     }
 
-    /// The marker delays calls that could share the lock. With long holds, hope for a quiet time until 3/4 of the numbers
-    /// are used.
+    /// The marker delays calls that could share the lock. With long holds, the client postpones the renewal until the
+    /// queue is empty or 3/4 of the numbers are used.
     private func shouldPostpone(_ queue: RenewalListing, _ elapsed: Duration) -> Bool {
         guard queue.markers.isEmpty else { return true }
         guard elapsed > .seconds(1), observed == [], let last = queue.contenders.last else { return false }

@@ -1,7 +1,7 @@
 import ZooKeeper
 
-/// Delays a session's entries while any client is replacing their path, because each would fail its transaction. It is a
-/// pure value.
+/// Delays a session's entries while any client is replacing their path, because each entry would make the renewal's
+/// transaction fail. It is a pure value.
 struct RenewalGate: Sendable {
     /// The longest delay for one marker, whose client may have crashed.
     private static let limit = Duration.milliseconds(500)
@@ -13,8 +13,9 @@ struct RenewalGate: Sendable {
 
     func isClosed(for path: NodePath, at now: Uptime) -> Bool { markers[path].map { now < $0.end } ?? false }
 
-    /// A delayed entry still lists the queue, and so opens the gate again.
+    /// The retries of a delayed entry list the queue, and so open the gate again.
     mutating func record(_ queue: QueueListing, of path: NodePath, at now: Uptime) {
+        markers = markers.filter { now < $0.value.end + .seconds(60) }
         guard let head = queue.contenders.first(where: { !PermitReserve.isReserveNode($0) }), head.isRenewalMarker
         else {
             return markers[path] = nil
@@ -23,4 +24,9 @@ struct RenewalGate: Sendable {
         if markers.count == Self.maximumPaths { _ = markers.popFirst() }
         markers[path] = (head, now + Self.limit)
     }
+}
+
+extension RequestFailure {
+    /// The failure of an entry that a ``RenewalGate`` has delayed.
+    static let renewalInProgress = RequestFailure(.throttled, wasNeverSent: true, detail: "the path is being renewed")
 }

@@ -18,7 +18,8 @@ struct RenewalSchedule: Sendable {
         case _ where !isDue(path, at: now): return false
         case .interrupted: pause = failures[path]?.pause ?? pause
         case .impossible: pause = max(pause, .seconds(60))
-        case .busy, .postponed: break
+        case .postponed: pause = max(failures[path]?.pause ?? .zero, min(pause, .seconds(60)))
+        case .busy: break
         }
         if failures.count == Self.maximumPaths { _ = failures.popFirst() }
         failures[path] = (pause, now + pause)
