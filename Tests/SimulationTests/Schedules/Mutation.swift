@@ -196,14 +196,14 @@ enum Mutation: String, CaseIterable, Sendable {
         case .replyTimeInsteadOfStart: 3
         case .noRelayAllowance: 63
         case .grantOnAnyDeletionOfThePredecessor: 2
-        case .grantFromBeforeTheReconnect: 58
+        case .grantFromBeforeTheReconnect: 35
         case .adoptTheOldSessionsNode: 146
         case .syncAsRecoveryFlush: 304
         case .releaseRecordOfANonHead: 6
         case .newUUIDOnRetry: 3
         case .ownNodeNotChecked: 2
         case .downgradeInTwoSteps: 2
-        case .vacancyOfAnotherParent: 29
+        case .vacancyOfAnotherParent: 7
         case .vacancyBehindOtherReaders: 60
         case .vacancyFromBeforeTheReconnect: 11
         case .watchJoinedTooEarly: 13
