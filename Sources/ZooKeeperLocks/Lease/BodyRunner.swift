@@ -85,7 +85,7 @@ extension BodyRunner {
                     progress.result = { result }
                 }
             }
-            let bodyError = await withTaskCancellationHandler { () async -> (any Error)? in
+            let ended = await withTaskCancellationHandler {
                 if endsWithService {
                     await ServiceShutdown.observe {
                         _ = await task.result
@@ -93,9 +93,7 @@ extension BodyRunner {
                         running.cancel()
                     }
                 }
-                // `task.result` would look up the type metadata of its result.
-                do { try await task.value } catch { return error }
-                return nil
+                return await task.result
             } onCancel: {
                 task.cancel()
             }
@@ -106,10 +104,10 @@ extension BodyRunner {
                 progress.lost = progress.lost ?? finalLoss
             }
             removeStopHandler(stop)
-            span?.end(bodyError?.isCancellation == false ? bodyError : progress.lost)
+            span?.end(ended.hasOwnError ? ended.error : progress.lost)
             await release(after: !progress.hasBegun ? .notStarted : progress.result == nil ? .failed : .finished)
             scope?.leaveEnclosingScope()
-            if let error = bodyError {
+            if let error = ended.error {
                 throw client.behavior.error(
                     forBodyError: error, loss: progress.lost, wasCancelled: progress.wasCancelled, on: path)
             }
@@ -146,4 +144,13 @@ extension Lease: BodyRunner {
     func release(after end: BodyEnd) async { await release() }
 
     var endsWithService: Bool { contender.configuration.bodyEndsAtShutdown && !contender.configuration.bodyIsService }
+}
+
+extension Result where Success == Void, Failure == any Error {
+    fileprivate var error: (any Error)? { if case .failure(let error) = self { error } else { nil } }
+
+    /// Whether the body failed for a reason other than its cancellation.
+    fileprivate var hasOwnError: Bool {
+        if case .failure(let error) = self { !error.isCancellation } else { false }
+    }
 }

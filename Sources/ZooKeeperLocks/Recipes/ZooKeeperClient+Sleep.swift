@@ -2,6 +2,17 @@ import Logging
 import ZooKeeper
 
 extension ZooKeeperClient {
+    /// Waits for `wakeUp`, but returns earlier if the task is cancelled, the client or the task's service begins to
+    /// shut down, or the session ends.
+    func sleep(until wakeUp: Promise<Void>) async {
+        let stopObserving = onShutdownOrSessionEnd { wakeUp.resolve(()) }
+        defer { stopObserving() }
+        await ServiceShutdown.observe {
+            _ = await wakeUp.valueUnlessCancelled()
+        } onShutdown: {
+            wakeUp.resolve(())
+        }
+    }
 
     /// Like ``sleep(until:)``, for a length of time.
     func sleep(for pause: Duration) async {

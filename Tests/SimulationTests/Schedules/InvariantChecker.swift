@@ -38,7 +38,6 @@ struct InvariantChecker {
     var watchesJoined = 0
     var sessionsEnded = 0
     var renewals = 0
-    var rejectedTries = 0
     /// How often each situation has occurred.
     var situations: [FailoverSituation: Int] = [:]
     /// The name prefixes of the create requests that contenders have abandoned.
@@ -66,7 +65,6 @@ extension World {
             tree.lastZxid != checker.newest
         {
             observe(tree)
-            observeChecks()
         }
         let now = now
         var valid: [Int] = []

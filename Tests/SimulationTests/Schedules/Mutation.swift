@@ -33,8 +33,6 @@ enum Mutation: String, CaseIterable, Sendable {
     case silenceTakenForNoNews
     case lateCreateCheckedOnce
     case lateHandshakeUnnoticed
-    case tryRejectedByAStaleListing
-    case tryRejectedByAnIdleHolder
 
     var injectedBugs: SimulationBugs {
         var rules = SimulationBugs()
@@ -70,8 +68,6 @@ enum Mutation: String, CaseIterable, Sendable {
         case .silenceTakenForNoNews: rules.queue.treatsUnreadableNodeAsWatched = true
         case .lateCreateCheckedOnce: rules.checksLateCreatesOnce = true
         case .lateHandshakeUnnoticed: rules.skipsPeriodicWrite = true
-        case .tryRejectedByAStaleListing: rules.checksWithoutBarrier = true
-        case .tryRejectedByAnIdleHolder: rules.rejectsTriesBehindTurns = true
         }
         return rules
     }
@@ -137,12 +133,6 @@ enum Mutation: String, CaseIterable, Sendable {
         case .grantOnARepeatedNumber:
             (setting.contenders, setting.clients, setting.meanArrivalTime) = (20, 20, 400)
             (setting.firstSequence, setting.meanHoldTime) = (.max, 1000)
-        case .tryRejectedByAStaleListing:
-            setting.addTries()
-            (setting.memberDelay, setting.meanHoldTime, setting.meanArrivalTime) = (1...100, 50, 3000)
-        case .tryRejectedByAnIdleHolder:
-            setting.addTries()
-            setting.turnClients = setting.clients
         case .dataChangeGrants: setting.externalWrites = 300
         case .releaseRecordOfANonHead:
             setting.timeoutPercent = 60

@@ -1,7 +1,7 @@
 import Logging
 import ZooKeeper
 
-/// How a call waits in one queue, given what the calling task already holds and whether its service is shutting down.
+/// How one call waits for a lock, given what the calling task already holds and whether its service is shutting down.
 struct WaitPlan: Sendable {
     private indirect enum Obstacle: Sendable {
         /// The caller's service is shutting down, so the call takes the lock only if it is free.
@@ -31,7 +31,6 @@ struct WaitPlan: Sendable {
     /// Set if the call's exemption from a shutdown can expire.
     private var exemptionExpiry: ExemptionExpiry?
     private var place: WaitingPlace?
-    private var delayed: Promise<Void>?
     /// When the wait times out. With a timeout of zero, this limits the wait for the servers.
     private(set) var limit: AdmissionDemand.Timeout?
 
@@ -45,10 +44,9 @@ struct WaitPlan: Sendable {
 
     /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
-    @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, _ call: CallPlan) throws(LockError) {
-        try call.validate(on: lockQueue.path)
-        let timeout = call.timeout
-        (self.timeout, delayed) = (timeout, call.delayed)
+    @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, timeout: Duration?) throws(LockError) {
+        try lockQueue.validate(timeout: timeout)
+        self.timeout = timeout
         let bodies = RunningBody.enclosing
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet || ServiceShutdown.hasBegun else {
             (caller, isForHolder, endsWithService) = (.init(), false, timeout != .zero)
@@ -100,24 +98,12 @@ struct WaitPlan: Sendable {
     /// Counts the call as waiting, and sets its deadline.
     ///
     /// - Throws: An error if the client has too many waiting calls.
-    @inline(never) mutating func begin(_ call: CallPlan, in lockQueue: LockQueue, paths: [NodePath]? = nil)
-        throws(LockError)
-    {
+    @inline(never) mutating func begin(in lockQueue: LockQueue, paths: [NodePath]? = nil) throws(LockError) {
         let client = lockQueue.client
-        if !call.hasPlace {
-            place = try .take(
-                at: lockQueue.path, of: paths, depth: caller.depth, hasTimeout: timeout != nil,
-                isReader: lockQueue.policy.claim == .read,
-                isLongRunning: lockQueue.configuration.isLongRunning, on: client)
-        }
-        let wait = onlyIfAvailable ? CallPlan(within: client.behavior.responseLimit) : call
-        if let length = wait.timeout, let end = wait.deadline { limit = (length.bounded, end) }
-    }
-
-    /// Call this when the call has to wait for admission. Most are admitted much sooner than this reports it.
-    func reportDelay() {
-        guard let delayed else { return }
-        TimerThread.shared.schedule(at: .now + min(timeout ?? .seconds(2), .seconds(2)) / 2) { delayed.resolve(()) }
+        place = try .take(
+            for: lockQueue.configuration.recipe, at: lockQueue.path, of: paths, depth: caller.depth,
+            hasTimeout: timeout != nil, on: client)
+        limit = (onlyIfAvailable ? client.behavior.responseLimit : timeout?.bounded).map { ($0, .now + $0) }
     }
 
     /// Starts `wait` with everything that can end it early.
@@ -153,11 +139,11 @@ struct WaitPlan: Sendable {
     @inline(never) func explaining(_ error: LockError) -> LockError {
         guard let obstacle else { return error }
         if case .shutdown = obstacle, case .session(let cause) = error, cause.code == .requestTimedOut {
-            return .shuttingDown(cause.path)
+            return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: cause.path))
         }
         guard case .timedOut(let path, let ahead, var holder) = error else { return error }
         switch obstacle {
-        case .shutdown: return .shuttingDown(path)
+        case .shutdown: return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
         case .ownLease(let conflict):
             // Log the cause too, because the methods that return `nil` on a timeout have no error to carry it.
             conflict.warn("a wait timed out because the calling task already holds the lock")

@@ -59,13 +59,9 @@ struct ResultRemoval: Sendable {
         configuration.isSingleUse = true
         let lock = try DistributedLock(parent.appending("%removal"), client: client, configuration: configuration)
         return try await lock.withLock { lease in
-            let own = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
-                try await client.get(lease.node).stat
-            }
+            let own = try await read(lease) { () async throws(ZooKeeperError) in try await client.get(lease.node).stat }
             let cutoff = own.ctime - Int64(min(age / .milliseconds(1), 1e15).rounded(.up))
-            var names = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
-                try await client.children(parent)
-            }[
+            var names = try await read(lease) { () async throws(ZooKeeperError) in try await client.children(parent) }[
                 ...]
             var count = 0
             while !names.isEmpty {
@@ -166,9 +162,7 @@ struct ResultRemoval: Sendable {
             for path in paths {
                 group.addTask {
                     do {
-                        return try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
-                            try await request(path)
-                        }
+                        return try await read(lease) { () async throws(ZooKeeperError) in try await request(path) }
                     } catch LockError.session(let error) where error.code == .notAuthorized {
                         firstDenial.resolve(.session(error))
                         return nil
@@ -179,4 +173,8 @@ struct ResultRemoval: Sendable {
         }
     }
 
+    private func read<Value>(_ lease: Lease, _ request: () async throws(ZooKeeperError) -> Value) async throws -> Value
+    {
+        try await RetryDeadline.whileHeld(lease).perform(with: client, on: parent, request)
+    }
 }

@@ -30,7 +30,10 @@ final class SharedRequests<Value: Sendable>: Sendable {
             let error =
                 reason != .timedOut
                 ? ZooKeeperError(.cancelled, operation: operation, path: path)
-                : Timeout(path: path).requestError(operation, of: client)
+                : client.timeoutError(operation: operation, path: path)
+                    ?? ZooKeeperError(
+                        .requestTimedOut, operation: operation, path: path,
+                        detail: client.explaining("no response in time"))
             wait.finish(.failure(error))
         }
         return try await wait.outcome().get()

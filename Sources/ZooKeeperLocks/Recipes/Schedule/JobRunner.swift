@@ -86,10 +86,17 @@ struct JobRunner {
     private func perform<R: Sendable>(_ request: @escaping @Sendable () async throws(ZooKeeperError) -> R) async throws
         -> R
     {
-        try await CallPlan.endingAtShutdown(of: job.client, on: job.path, immediately: true) {
-            [job] () async throws(LockError) in
-            try await CallPlan.unlimited.retry(with: job.client, on: job.path, request)
+        let task = Task { [job] in try await RetryDeadline.unlimited.perform(with: job.client, on: job.path, request) }
+        await withTaskCancellationHandler {
+            await ServiceShutdown.observe {
+                _ = await task.result
+            } onShutdown: {
+                task.cancel()
+            }
+        } onCancel: {
+            task.cancel()
         }
+        return try await task.value
     }
 
     private func read() async throws -> (Stored<JobControlRecord>, Watch?, JobRecord?) {

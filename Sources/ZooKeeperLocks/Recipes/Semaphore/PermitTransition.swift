@@ -38,27 +38,29 @@ final class PermitTransition: Sendable {
 
     /// - Parameter queue: The queue, configured to request `count` permits out of the new total.
     func acquire(
-        _ count: Int, _ queue: LockQueue, _ plan: CallPlan,
+        _ count: Int, _ queue: LockQueue, timeout: Duration?,
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
-        var plan = plan
-        let place = try plan.takePlace(for: queue)
-        defer { place?.leave() }
+        let begin = ContinuousClock.now
+        let retry = RetryDeadline(timeout)
         while true {
             let (stored, known) = state.withLock { ($0.stored, $0.reserve) }
             do throws(LockError) {
                 // The path does not have that many permits yet, and waiting for them would block all later contenders.
                 guard count <= stored else {
-                    throw .permitsDisagree(queue.path, expected: permits, found: try await storedPermits(queue, plan))
+                    throw .permitsDisagree(queue.path, expected: permits, found: try await storedPermits(queue, retry))
                 }
                 var reserve = known
-                if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, plan) }
+                if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, retry) }
+                let remaining = timeout?.remaining(since: begin)
                 var policy = queue.policy
                 policy.permits = stored
                 let lease = try await LockQueue(queue, policy: policy)
-                    .acquire(following: plan, onPosition: onPosition, file: file, line: line)
+                    .acquire(timeout: remaining, onPosition: onPosition, file: file, line: line)
                 if stored <= permits { return lease }
-                if try await isCovered(lease, by: reserve, queue, plan) { return lease }
+                if try await isCovered(lease, by: reserve, queue, timeout == nil ? .whileHeld(lease) : retry) {
+                    return lease
+                }
                 state.withLock { $0.reserve = nil }
                 await lease.release()
             } catch {
@@ -72,15 +74,12 @@ final class PermitTransition: Sendable {
     }
 
     /// Returns how many permits updated clients can currently hold at the same time.
-    func available(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) -> Int {
-        var plan = plan
-        let place = try plan.takePlace(for: queue)
-        defer { place?.leave() }
-        return min(permits, try await storedPermits(queue, plan) ?? permits)
+    func available(_ queue: LockQueue, timeout: Duration?) async throws(LockError) -> Int {
+        min(permits, try await storedPermits(queue, RetryDeadline(timeout)) ?? permits)
     }
 
-    private func storedPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) -> Int? {
-        try await plan.perform(with: queue.client, on: queue.path) { [self] () async throws(ZooKeeperError) in
+    private func storedPermits(_ queue: LockQueue, _ retry: RetryDeadline) async throws(LockError) -> Int? {
+        try await perform(queue, retry) { [self] () async throws(ZooKeeperError) in
             guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
                 return previous
             }
@@ -89,10 +88,9 @@ final class PermitTransition: Sendable {
     }
 
     private func reserveExcess(
-        _ stored: Int, _ queue: LockQueue, _ plan: CallPlan
+        _ stored: Int, _ queue: LockQueue, _ retry: RetryDeadline
     ) async throws(LockError) -> PermitReserve? {
-        let reserve = try await plan.perform(with: queue.client, on: queue.path) {
-            [self] () async throws(ZooKeeperError) in
+        let reserve = try await perform(queue, retry) { [self] () async throws(ZooKeeperError) in
             try await PermitReserve.ensure(
                 stored - permits, of: stored, at: queue.path, acl: queue.configuration.acl, queue.client)
         }
@@ -101,13 +99,12 @@ final class PermitTransition: Sendable {
     }
 
     private func isCovered(
-        _ lease: Lease, by reserve: PermitReserve?, _ queue: LockQueue, _ plan: CallPlan
+        _ lease: Lease, by reserve: PermitReserve?, _ queue: LockQueue, _ retry: RetryDeadline
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
-            let exists = try await plan.perform(
-                with: queue.client, on: queue.path, holding: plan.timeout == nil ? lease : nil
-            ) { () async throws(ZooKeeperError) in
+            let exists = try await perform(queue, retry) {
+                () async throws(ZooKeeperError) in
                 try await reserve.exists(at: queue.path, queue.client)
             }
             return exists && lease.isHeld
@@ -119,4 +116,12 @@ final class PermitTransition: Sendable {
         }
     }
 
+    private func perform<Value: Sendable>(
+        _ queue: LockQueue, _ retry: RetryDeadline,
+        _ request: @escaping @Sendable () async throws(ZooKeeperError) -> Value
+    ) async throws(LockError) -> Value {
+        try await queue.client.endingAtShutdownInOutage(on: queue.path) { () async throws(LockError) in
+            try await retry.perform(with: queue.client, on: queue.path, request)
+        }
+    }
 }

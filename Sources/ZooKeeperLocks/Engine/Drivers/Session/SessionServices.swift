@@ -19,7 +19,9 @@ final class SessionServices: Sendable {
     let deferredWork = DeferredWork()
     let leftovers = LeftoverNodesDriver()
     let renewals = PathRenewalDriver()
-    let availability = Locked(AvailabilityCheck.History())
+    let busyQueues = Locked(RecentEvents<BusyQueue>())
+    /// The names of contenders that are known not to take turns.
+    let strictHolders = Locked(RecentEvents<String>())
     /// The path hashes of semaphores whose ACLs have kept this session from touching another client's znode.
     let deniedTouches = Locked(RecentEvents<Int>())
     /// Each session has its own seed, so that copies of one process image do not produce the same names.

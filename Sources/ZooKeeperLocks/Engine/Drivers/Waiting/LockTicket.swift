@@ -110,7 +110,6 @@ final class LockTicket: CallWait, AdmissionWaiter {
             state.reservation = reservation
             return start
         }
-        if start?.event == nil { plan.reportDelay() }
         if let start { services.admission.start(start, for: self, in: session) }
     }
 
@@ -119,9 +118,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
         var demand = AdmissionDemand(
             kind: lockQueue.policy.isExclusive ? .exclusive : .shared, path: lockQueue.path,
             parentHash: lockQueue.parentHash, waits: !plan.onlyIfAvailable,
-            goesFirst: lockQueue.configuration.isLongRunning,
+            goesFirst: lockQueue.configuration.recipe.isLongRunning,
             avoidsLongQueue: plan.limit != nil && client.behavior.avoidsLongQueues && lockQueue.policy.claim != .read,
-            sharesResult: lockQueue.configuration.sharesResult,
+            sharesResult: lockQueue.configuration.recipe == .runOnce && client.behavior.queuesOneWaiterForAResult,
             bytes: 0, timeout: plan.limit, caller: plan.caller)
         let (count, nameLength) = (queues?.paths.count ?? 1, ContenderName.maximumLength(for: lockQueue.policy.claim))
         for queue in 0..<count {
