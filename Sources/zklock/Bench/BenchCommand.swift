@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import ZooKeeper
+import ZooKeeperLocks
 import _ZooKeeperToolArguments
 
 struct BenchCommand: AsyncParsableCommand, CleansUp {
