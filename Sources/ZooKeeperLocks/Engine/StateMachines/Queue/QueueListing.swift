@@ -65,7 +65,6 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         }
         return low
     }
-
 }
 
 extension QueueListing: Hashable {

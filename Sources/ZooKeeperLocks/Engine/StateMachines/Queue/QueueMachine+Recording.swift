@@ -18,7 +18,6 @@ extension QueueMachine {
         var isExpectedToMatch = false
         var isLongHold = false
         var predecessor = ""
-
     }
 
     /// The parent's version on which the release is recorded, or `nil` if it is not recorded.

@@ -4,7 +4,7 @@ import ZooKeeper
 /// value, with no clock or I/O.
 ///
 /// 1. It waits until the current contenders have left. A holder that stays for long therefore delays no other client.
-/// 2. It joins the queue with an exclusive contender, the *marker*, which every release waits for.
+/// 2. It joins the queue with an exclusive contender, the *marker*, which clients of every version wait for.
 /// 3. When the marker is first, it replaces the path, together with the waiters behind the marker, which then join again.
 ///
 /// The transaction fails if any contender has joined or left, including the marker. It can therefore never remove a
@@ -142,7 +142,7 @@ struct PathRenewal: Sendable {
     }
 
     private func mayEnter(_ queue: RenewalListing) -> Bool {
-        // An earlier release stays in the queue with such a number, and would wait for the marker that waits for it.
+        // An older client stays in the queue with such a number, and would wait for the marker that waits for it.
         if queue.contenders.contains(where: \.sequence.mayRepeat) { return false }
 
         return isExhausted || observed == [] && !queue.isPinned && queue.contenders.allSatisfy(\.isRemovable)
