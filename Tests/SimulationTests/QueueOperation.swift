@@ -39,7 +39,8 @@ enum QueueOperation: Hashable, Sendable {
     }
 
     /// - Parameter acl: The ACL of contender znodes. The lock path always gets an open ACL.
-    func request(on path: NodePath, _ policy: QueuePolicy, acl: [ACL] = [.open]) -> ServerRequest {
+    func request(on path: NodePath, _ policy: QueuePolicy, acl: [ACL] = [.open], record: [UInt8] = []) -> ServerRequest
+    {
         switch self {
         case .watchParent: return .get(path, watch: true)
         // Write unconditionally instead of retrying with the znode's current version.
@@ -47,7 +48,8 @@ enum QueueOperation: Hashable, Sendable {
         case .ofMachine(let question):
             let isParent = if case .createParents = question { true } else { false }
             let watch = question.event(.deleted) == nil ? nil : WatchID(key: 0)
-            let writing = QueueMachine.NodeContents(parentData: policy.parentData, acl: isParent ? [.open] : acl)
+            let writing = QueueMachine.NodeContents(
+                record: record, parentData: policy.parentData, acl: isParent ? [.open] : acl)
             return ServerRequest(question.request(on: path, writing, watch: watch))
         }
     }

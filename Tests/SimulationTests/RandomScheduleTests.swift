@@ -41,6 +41,7 @@ extension SimulationTests {
             // A single schedule need not reach the situations below.
             if Budget.isQuick { return }
             if profile == .oldPath { #expect(summary.renewals > summary.schedules / 3) }
+            if profile == .tries { #expect(summary.rejectedTries > summary.schedules) }
             if profile == .shared { #expect(summary.watchesJoined > summary.schedules) }
             if profile == .alone { #expect(summary.grantsWithoutList > summary.schedules) }
             for situation in FailoverSituation.allCases where profile == .failover {

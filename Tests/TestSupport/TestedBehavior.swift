@@ -6,6 +6,9 @@ import ZooKeeperTestKit
 /// The behaviour version of every client whose test does not choose one. `ZOOKEEPER_LOCKS_BEHAVIOR` selects it.
 package var testedBehavior: ZooKeeperClient.BehaviorVersion { .fromEnvironment }
 
+/// Oldest first.
+package var allBehaviors: [ZooKeeperClient.BehaviorVersion] { ZooKeeperClient.BehaviorVersion.newestFirst.reversed() }
+
 /// A timeout for a call that must find its lock busy. Since `.v2`, a call that has not seen the queue in time reports
 /// an outage instead, so this allows for a round trip on a slow machine.
 package var busyTimeout: Duration { testedBehavior == .v1 ? .milliseconds(50) : .seconds(1) }

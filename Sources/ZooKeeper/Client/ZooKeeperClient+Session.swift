@@ -13,6 +13,13 @@ extension ZooKeeperClient {
         keeper.whenSession(handler).map(SessionWait.init)
     }
 
+    /// Returns the current session, or waits until `deadline` for the next one.
+    package func session(_ operation: String, until deadline: ContinuousClock.Instant) async throws(ZooKeeperError)
+        -> Session
+    {
+        try await keeper.session(operation, until: deadline)
+    }
+
     /// The client's session, which need not be connected.
     package var currentSession: Session? { keeper.currentSession }
 

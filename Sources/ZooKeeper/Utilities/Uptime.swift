@@ -28,8 +28,13 @@ package struct Uptime: InstantProtocol {
         let start = startSinceBoot
         return Uptime(elapsed: .nanoseconds(BootClock.nanoseconds - start))
     }
+
+    /// Comparing the durations would be a call into the standard library.
+    package static func < (lhs: Uptime, rhs: Uptime) -> Bool { lhs.elapsed.attoseconds < rhs.elapsed.attoseconds }
     #else
     package static var now: Uptime { Uptime(.now) }
+
+    package static func < (lhs: Uptime, rhs: Uptime) -> Bool { lhs.elapsed < rhs.elapsed }
     #endif
 
     package var instant: ContinuousClock.Instant { Self.start.advanced(by: elapsed) }
@@ -37,7 +42,6 @@ package struct Uptime: InstantProtocol {
     package func advanced(by duration: Duration) -> Uptime { Uptime(elapsed: elapsed + duration) }
     package func duration(to other: Uptime) -> Duration { other.elapsed - elapsed }
 
-    package static func < (lhs: Uptime, rhs: Uptime) -> Bool { lhs.elapsed < rhs.elapsed }
     package static func + (lhs: Uptime, rhs: Duration) -> Uptime { lhs.advanced(by: rhs) }
     package static func - (lhs: Uptime, rhs: Duration) -> Uptime { Uptime(elapsed: lhs.elapsed - rhs) }
     package static func - (lhs: Uptime, rhs: Uptime) -> Duration { lhs.elapsed - rhs.elapsed }

@@ -85,7 +85,7 @@ extension BodyRunner {
                     progress.result = { result }
                 }
             }
-            let ended = await withTaskCancellationHandler {
+            let bodyError = await withTaskCancellationHandler { () async -> (any Error)? in
                 if endsWithService {
                     await ServiceShutdown.observe {
                         _ = await task.result
@@ -93,7 +93,9 @@ extension BodyRunner {
                         running.cancel()
                     }
                 }
-                return await task.result
+                // `task.result` would look up the type metadata of its result.
+                do { try await task.value } catch { return error }
+                return nil
             } onCancel: {
                 task.cancel()
             }
@@ -104,10 +106,10 @@ extension BodyRunner {
                 progress.lost = progress.lost ?? finalLoss
             }
             removeStopHandler(stop)
-            span?.end(ended.hasOwnError ? ended.error : progress.lost)
+            span?.end(bodyError?.isCancellation == false ? bodyError : progress.lost)
             await release(after: !progress.hasBegun ? .notStarted : progress.result == nil ? .failed : .finished)
             scope?.leaveEnclosingScope()
-            if let error = ended.error {
+            if let error = bodyError {
                 throw client.behavior.error(
                     forBodyError: error, loss: progress.lost, wasCancelled: progress.wasCancelled, on: path)
             }
@@ -144,13 +146,4 @@ extension Lease: BodyRunner {
     func release(after end: BodyEnd) async { await release() }
 
     var endsWithService: Bool { contender.configuration.bodyEndsAtShutdown && !contender.configuration.bodyIsService }
-}
-
-extension Result where Success == Void, Failure == any Error {
-    fileprivate var error: (any Error)? { if case .failure(let error) = self { error } else { nil } }
-
-    /// Whether the body failed for a reason other than its cancellation.
-    fileprivate var hasOwnError: Bool {
-        if case .failure(let error) = self { !error.isCancellation } else { false }
-    }
 }

@@ -17,18 +17,16 @@ struct Behavior {
         return .zero
     }
 
-    /// Like ``timeout(_:)``, for a batch claim, which never waits for other workers and has no timeout of zero.
-    func claimTimeout(_ timeout: Duration?, on path: NodePath) throws(LockError) -> Duration? {
+    /// Returns the time for a batch claim, which never waits for other workers. With zero, it fails without a request.
+    ///
+    /// - Parameter timeout: The result of ``timeout(_:)``.
+    func claimLimit(_ timeout: Duration?, on path: NodePath) throws(LockError) -> Duration {
         if let timeout, timeout <= .zero, isV1 {
             let detail = "timeout must be greater than zero, but is \(timeout)"
             throw .session(ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: detail))
         }
-        let waitsOnlyForFailover = self.timeout(timeout) == .zero || timeout == nil && !client.isServerResponding
-        guard waitsOnlyForFailover, !isV1 else { return timeout }
-        let limit = responseLimit
-        guard limit == .zero else { return limit }
-        let detail = client.explaining("the servers are not responding")
-        throw .session(ZooKeeperError(.requestTimedOut, operation: "batch claim", path: path, detail: detail))
+        let waitsOnlyForFailover = timeout == .zero || timeout == nil && !client.isServerResponding
+        return waitsOnlyForFailover ? responseLimit : timeout ?? client.configuration.requestTimeout
     }
 
     /// When a call that does not wait for other contenders stops waiting for the servers, if that can be before the

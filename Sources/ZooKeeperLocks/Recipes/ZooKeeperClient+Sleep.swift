@@ -2,19 +2,7 @@ import Logging
 import ZooKeeper
 
 extension ZooKeeperClient {
-    /// Waits for `wakeUp`, but returns earlier if the task is cancelled, the client or the task's service begins to
-    /// shut down, or the session ends.
-    func sleep(until wakeUp: Promise<Void>) async {
-        let stopObserving = onShutdownOrSessionEnd { wakeUp.resolve(()) }
-        defer { stopObserving() }
-        await ServiceShutdown.observe {
-            _ = await wakeUp.valueUnlessCancelled()
-        } onShutdown: {
-            wakeUp.resolve(())
-        }
-    }
-
-    /// Like ``sleep(until:)``, for a length of time.
+    /// Like ``sleep(until:in:)``, for a length of time.
     func sleep(for pause: Duration) async {
         let wakeUp = Promise<Void>()
         let timer = TimerThread.shared.schedule(at: .now + pause) { wakeUp.resolve(()) }

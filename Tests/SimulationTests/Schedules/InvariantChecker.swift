@@ -38,6 +38,7 @@ struct InvariantChecker {
     var watchesJoined = 0
     var sessionsEnded = 0
     var renewals = 0
+    var rejectedTries = 0
     /// How often each situation has occurred.
     var situations: [FailoverSituation: Int] = [:]
     /// The name prefixes of the create requests that contenders have abandoned.
@@ -65,6 +66,7 @@ extension World {
             tree.lastZxid != checker.newest
         {
             observe(tree)
+            observeChecks()
         }
         let now = now
         var valid: [Int] = []

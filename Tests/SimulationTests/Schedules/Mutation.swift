@@ -33,6 +33,8 @@ enum Mutation: String, CaseIterable, Sendable {
     case silenceTakenForNoNews
     case lateCreateCheckedOnce
     case lateHandshakeUnnoticed
+    case tryRejectedByAStaleListing
+    case tryRejectedByAnIdleHolder
 
     var injectedBugs: SimulationBugs {
         var rules = SimulationBugs()
@@ -68,6 +70,8 @@ enum Mutation: String, CaseIterable, Sendable {
         case .silenceTakenForNoNews: rules.queue.treatsUnreadableNodeAsWatched = true
         case .lateCreateCheckedOnce: rules.checksLateCreatesOnce = true
         case .lateHandshakeUnnoticed: rules.skipsPeriodicWrite = true
+        case .tryRejectedByAStaleListing: rules.checksWithoutBarrier = true
+        case .tryRejectedByAnIdleHolder: rules.rejectsTriesBehindTurns = true
         }
         return rules
     }
@@ -133,6 +137,12 @@ enum Mutation: String, CaseIterable, Sendable {
         case .grantOnARepeatedNumber:
             (setting.contenders, setting.clients, setting.meanArrivalTime) = (20, 20, 400)
             (setting.firstSequence, setting.meanHoldTime) = (.max, 1000)
+        case .tryRejectedByAStaleListing:
+            setting.addTries()
+            (setting.memberDelay, setting.meanHoldTime, setting.meanArrivalTime) = (1...100, 50, 3000)
+        case .tryRejectedByAnIdleHolder:
+            setting.addTries()
+            setting.turnClients = setting.clients
         case .dataChangeGrants: setting.externalWrites = 300
         case .releaseRecordOfANonHead:
             setting.timeoutPercent = 60
@@ -193,6 +203,7 @@ enum Mutation: String, CaseIterable, Sendable {
     var knownSeed: UInt64 {
         switch self {
         case .confirmedLeaseFromOneWrite: 12
+        case .tryRejectedByAStaleListing: 4
         case .replyTimeInsteadOfStart: 3
         case .noRelayAllowance: 63
         case .grantOnAnyDeletionOfThePredecessor: 2

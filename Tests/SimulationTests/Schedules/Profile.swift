@@ -14,6 +14,8 @@ enum Profile: String, CaseIterable, Sendable {
     case interference
     /// The path reaches the point of renewal, or the end of its sequence numbers.
     case oldPath
+    /// Most calls do not wait, and check whether the lock is available before they enter.
+    case tries
     /// Clients treat their sessions as expired while the sessions are still alive.
     case abandoned
     /// Readers and writers, some of which downgrade.
@@ -83,6 +85,16 @@ enum Profile: String, CaseIterable, Sendable {
             }
             if random.chance(25) { setting.addForwardingStalls() } else { setting.addFaults(&random) }
             setting.age(&random)
+        case .tries:
+            setting.addTries()
+            if often {
+                setting.turnClients = 1
+            } else {
+                setting.recipe =
+                    random.chance(50) ? .readWrite(writers: 50, downgrades: 40) : .semaphore(permits: 2, most: 2)
+            }
+            setting.addFaults(&random)
+
         case .abandoned:
             setting.abandonments = 2000
             setting.breaks = 1000
@@ -145,6 +157,10 @@ extension Setting {
         firstSequence = (random.chance(50) ? 1 << 30 : .max) - Int32(random.below(6))
         // A renewal delays readers and requests for permits.
         maxGrantDelay = nil
+    }
+
+    mutating func addTries() {
+        (contenders, clients, tryLockPercent, meanArrivalTime, meanHoldTime) = (30, 3, 85, 1500, 300)
     }
 
     /// Stalls followers while contenders arrive. Messages are fast, so that clients leave only servers with a fault.

@@ -16,6 +16,7 @@ struct ScheduleRunner: Sendable {
         var outsideGuarantee = 0
         var sessionsEnded = 0
         var renewals = 0
+        var rejectedTries = 0
         var situations: [FailoverSituation: Int] = [:]
         var failures: [Failure] = []
 
@@ -29,6 +30,7 @@ struct ScheduleRunner: Sendable {
             outsideGuarantee += other.outsideGuarantee
             sessionsEnded += other.sessionsEnded
             renewals += other.renewals
+            rejectedTries += other.rejectedTries
             situations.merge(other.situations, uniquingKeysWith: +)
             failures += other.failures
         }
@@ -58,6 +60,7 @@ struct ScheduleRunner: Sendable {
             summary.schedules += 1
             summary.grants += world.checker.grants
             summary.renewals += world.checker.renewals
+            summary.rejectedTries += world.checker.rejectedTries
             summary.grantsWithoutList += world.checker.grantsWithoutList
             summary.grantsPostponedAfterGap += world.checker.grantsPostponedAfterGap
             summary.reconnectsAfterGap += world.checker.reconnectsAfterGap

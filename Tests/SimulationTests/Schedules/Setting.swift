@@ -17,6 +17,8 @@ struct Setting: Hashable, Sendable {
     var clients = 3
     /// The number of clients whose contender znodes other clients cannot read.
     var privateClients = 0
+    /// The number of clients whose records say that they take turns.
+    var turnClients = 0
     /// The number of contenders. Several of them may share a client, and therefore a session.
     var contenders = 3
     /// How long faults are injected. After that, all contenders must finish.

@@ -48,7 +48,7 @@ extension World {
         if random.chance(setting.timeoutPercent) {
             eventQueue.add(.giveUp(contender: number), at: now + random.waiting(mean: setting.meanWaitTimeout))
         }
-        enter(number)
+        enterUnlessBusy(number)
     }
 
     /// Schedules the client's next contender, if its contenders run one after another.
@@ -128,6 +128,7 @@ extension World {
     private mutating func perform(_ number: Int, _ action: QueueMachine.Action) {
         note("c\(number) -> \(action)")
         checkAction(number, action)
+        recordAvailability(number, after: action)
         let client = contenders[number].client
         let entry = contenders[number].entry
         if case .create = action, clients[client].renewal?.waiters.isEmpty == false {
@@ -142,7 +143,8 @@ extension World {
             let request =
                 if case .ofMachine(.flush) = operation, injectedBugs.syncsForFlush { ServerRequest.sync } else {
                     operation.request(
-                        on: Self.path, contenders[number].machine.policy, acl: clients[client].acl)
+                        on: Self.path, contenders[number].machine.policy, acl: clients[client].acl,
+                        record: takesTurns(number) ? Self.turnRecord : [])
                 }
             if case .ofMachine(.replace(let name, _)) = operation, injectedBugs.downgradesInTwoSteps {
                 let delete = ServerRequest.delete(Self.path.appending(unchecked: name), version: nil)

@@ -29,6 +29,7 @@ struct Client {
         /// The read that drains a connection before the client replaces it.
         case lastRead(ConnectionID)
         case followerTouch
+        case check(Int, AvailabilityCheck.Query)
         case headRecord(Int, entry: Int, QueueMachine.HeadRecord)
         case renewal(client: Int, round: Int, index: Int)
         case touchCheck(Int, entry: Int)
@@ -87,6 +88,7 @@ struct Client {
     var renewal: World.Renewal?
     var renewalSchedule = RenewalSchedule()
     var renewalGate = RenewalGate()
+    var availability = AvailabilityCheck.History()
     /// The member that the client most recently left early, until it returns there.
     var abandonedMember: MemberID?
     /// Whether the client has left a member early and has not completed a quorum write since.
@@ -263,6 +265,7 @@ extension World {
             clients[number].renewalGate.record(QueueListing(names), of: Self.path, at: uptime)
         }
         shareListing(in: result, number)
+        completeCheckRequest(request, result.mapError { RequestFailure($0.code) })
         if case .headRecord(let contender, let entry, let record) = request.sender, case .success = result {
             post(contender, record.success, of: entry)
         }
@@ -309,6 +312,7 @@ extension World {
         completeHeartbeat(request)
         completeLastRead(request)
         completeLeftoversRequest(request, .failure(RequestFailure(code)))
+        completeCheckRequest(request, .failure(RequestFailure(code)))
         completeRenewalRequest(
             request, .failure(RequestFailure(code, outcomeIsUnknown: isSent && request.request.isWrite)))
         guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {

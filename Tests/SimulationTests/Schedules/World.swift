@@ -42,6 +42,8 @@ struct World {
     var clients: [Client] = []
     var contenders: [SimulatedContender] = []
     var checker = InvariantChecker()
+    /// The availability checks in progress, by contender.
+    var checks: [Int: Check] = [:]
     var trace: Trace
     /// The time at which the most recent partition healed.
     var lastStall: Int64?
@@ -282,6 +284,10 @@ struct SimulationBugs: Hashable, Sendable {
     var checksLateCreatesOnce = false
     /// An idle session sends no writes, and so does not notice that a late handshake has moved it.
     var skipsPeriodicWrite = false
+    /// A try trusts the listing of a server that may be lagging.
+    var checksWithoutBarrier = false
+    /// A try stays out of the queue of an idle process that takes turns.
+    var rejectsTriesBehindTurns = false
 }
 
 /// A human-readable log of a run, for diagnosing a failure.

@@ -41,7 +41,7 @@ import _ZooKeeperMutex
         try await InterceptedEnsemble().with(configuration) { client, _ in
             for number in 0..<10_000 {
                 _ = try WaitingPlace.take(
-                    for: .lock, at: NodePath("/\(number)"), depth: 0, hasTimeout: true, on: client)
+                    at: NodePath("/\(number)"), depth: 0, hasTimeout: true, on: client)
             }
             let calls: [(Duration?) async throws -> Void] = [
                 { try await client.lock("/lock").withLock(timeout: $0) { _ in } },

@@ -62,7 +62,7 @@ import ZooKeeperTestKit
         configuration.maximumWaitingCalls = 1
         let client = try await withMetricsFactory(metrics) { try await ensemble.connect(configuration) }
         let orders = try client.keyedLock("/orders", options: named("orders"))
-        let place = try WaitingPlace.take(for: .lock, at: .root, depth: 0, hasTimeout: true, on: client)
+        let place = try WaitingPlace.take(at: .root, depth: 0, hasTimeout: true, on: client)
         await #expect(throws: LockError.self) { try await orders.acquire("1") }
         await #expect(throws: LockError.self) { try await client.batchClaim("/rows").claim(["a"], upTo: 1) }
         place?.leave()

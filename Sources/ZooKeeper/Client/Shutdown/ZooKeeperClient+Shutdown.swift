@@ -153,8 +153,10 @@ extension ZooKeeperClient {
     /// is called immediately.
     ///
     /// - Returns: A function that removes the handler.
-    package func onShutdownOrSessionEnd(_ handler: @escaping @Sendable () -> Void) -> () -> Void {
-        guard let session = keeper.currentSession else {
+    package func onShutdownOrSessionEnd(of session: Session? = nil, _ handler: @escaping @Sendable () -> Void) -> () ->
+        Void
+    {
+        guard let session = session ?? keeper.currentSession else {
             if state == .closed { handler() }
             return {}
         }

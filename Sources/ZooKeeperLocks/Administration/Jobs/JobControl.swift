@@ -136,19 +136,12 @@ public struct JobControl: Sendable {
     /// Calls `attempt` again after it returns `false` or throws a retriable error, until the request timeout has passed.
     func repeating(_ operation: String, _ attempt: () async throws(ZooKeeperError) -> Bool) async throws(ZooKeeperError)
     {
-        let deadline = ContinuousClock.now + client.configuration.requestTimeout
+        let plan = CallPlan(within: client.configuration.requestTimeout)
         var conflicts = 0
-        while true {
-            do throws(ZooKeeperError) {
-                if try await attempt() { return }
-            } catch {
-                guard error.isRetriable, ContinuousClock.now < deadline else { throw error }
-                await error.pauseIfBusy()
-                continue
-            }
+        while try await !plan.repeating(attempt) {
             conflicts += 1
             // On a slow link, the first attempt alone can take as long as the timeout.
-            guard conflicts < 4 || ContinuousClock.now < deadline else {
+            guard conflicts < 4 || !plan.hasExpired else {
                 throw error(
                     .requestTimedOut, operation,
                     "other clients kept changing the job until the request timeout; try again closer to the servers")

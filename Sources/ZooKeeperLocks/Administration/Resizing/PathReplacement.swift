@@ -28,63 +28,45 @@ struct PathReplacement: Sendable {
     /// Replaces the path. Retries if contenders join or leave during the attempt.
     ///
     /// - Throws: ``LockError/lost(_:_:token:)`` if the lease is lost; ``LockError/cancelled(_:)``;
-    ///   ``LockError/timedOut(_:ahead:holder:)`` after `deadline`; ``LockError/session(_:)``, with `notEmpty` if the
+    ///   ``LockError/timedOut(_:ahead:holder:)`` at the deadline; ``LockError/session(_:)``, with `notEmpty` if the
     ///   path has an application's data, or children that are not contenders.
-    func run(by deadline: ContinuousClock.Instant?) async throws(LockError) {
+    func run(_ plan: CallPlan) async throws(LockError) {
         var raisesVersion = true
         while true {
-            let failure: ZooKeeperError
             do throws(ZooKeeperError) {
-                return try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
+                return try await ZooKeeperClient.withDeadline(plan.deadline?.instant) {
+                    () async throws(ZooKeeperError) in
                     _ = try await client.commit(try await transaction(raisesVersion: raisesVersion))
                 }
             } catch {
-                failure = error
                 switch error.code {
                 // A contender joined or left between the listing and the transaction.
                 case .noNode where error.operation == "commit", .notEmpty where error.operation == "commit",
                     .badVersion:
-                    try checkHeld()
+                    break
                 // Only raising the version needs the `write` permission, so retry without it.
                 case .notAuthorized where error.operation == "commit" && raisesVersion: raisesVersion = false
-                case _ where error.outcomeIsUnknown:
-                    if try await isDone(after: error, by: deadline) { return }
-                    try checkHeld()
-                case _ where error.isRetriable:
-                    try checkHeld()
-                    await error.pauseIfBusy()
-                default:
-                    throw .session(error)
+                case _ where error.outcomeIsUnknown: if try await isDone(after: error, plan) { return }
+                case _ where error.isRetriable: await error.pauseIfBusy()
+                default: throw .session(error)
                 }
-            }
-            if Task.isCancelled { throw .cancelled(path) }
-            if let deadline, ContinuousClock.now >= deadline {
-                let timedOut = LockError.timedOut(path, ahead: 0, holder: nil)
-                guard failure.isRetriable else { throw timedOut }
-                throw client.behavior.error(
-                    forTimeout: .timeout(
-                        causedBy: failure.code, operation: failure.operation, path: path, detail: failure.detail),
-                    formerly: timedOut)
+                try lease.checkHeld()
+                try pathLease?.checkHeld()
+                if Task.isCancelled { throw .cancelled(path) }
+                if plan.hasExpired { throw Timeout(path: path).holderError(after: error, of: client) }
             }
         }
     }
 
-    private func checkHeld() throws(LockError) {
-        try lease.checkHeld()
-        try pathLease?.checkHeld()
-    }
-
     /// Returns whether the transaction committed even though its response was lost. It did if the lease's znode is
     /// deleted and the path was recreated with the new number after the grant, because nothing else has both effects.
-    func isDone(
-        after loss: ZooKeeperError, by deadline: ContinuousClock.Instant?
-    ) async throws(LockError) -> Bool {
+    func isDone(after loss: ZooKeeperError, _ plan: CallPlan) async throws(LockError) -> Bool {
         // Do not depend on the lease, which may have expired while the connection loss was being detected. The caller
         // needs to know the outcome, so this check may run slightly past the timeout.
-        let requestDeadline = ContinuousClock.now + client.configuration.requestTimeout
-        let limit = deadline.map { min(requestDeadline, max($0, .now + .seconds(1))) } ?? requestDeadline
+        let requestTimeout = client.configuration.requestTimeout
+        let limit = plan.deadline.map { min(requestTimeout, max($0 - .now, .seconds(1))) } ?? requestTimeout
         do throws(LockError) {
-            return try await RetryDeadline.until(limit).perform(with: client, on: path) {
+            return try await CallPlan(within: limit).retry(with: client, on: path) {
                 () async throws(ZooKeeperError) in
                 try await client.sync(path)
                 guard try await client.exists(lease.node) == nil, let found = try await client.getIfExists(path) else {

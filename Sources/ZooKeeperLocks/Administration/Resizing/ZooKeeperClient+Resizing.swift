@@ -34,19 +34,20 @@ extension ZooKeeperClient {
     public func changePermits(
         of path: String, to permits: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
-        let (begin, timeout) = (ContinuousClock.now, behavior.timeout(timeout))
-        let retry = RetryDeadline(timeout)
+        var plan = CallPlan(timeout, on: self)
         let semaphore = try wrappingErrors { () throws(ZooKeeperError) in
             try self.semaphore(
                 path, permits: permits, options: Self.resizeOptions(acl, "resizing to \(permits) permits"))
         }
+        let place = try plan.takePlace(for: semaphore.queue)
+        defer { place?.leave() }
         let data = ParentData.semaphore(permits)
-        while let old = try await storedData(semaphore.path, orCreate: data, acl, retry) {
+        while let old = try await storedData(semaphore.path, orCreate: data, acl, plan) {
             guard let found = ParentData(old).permits else {
                 throw .permitsDisagree(semaphore.path, expected: permits, found: nil)
             }
             // An abandoned update may have left permits reserved. If so, replace the path to free them.
-            if found == permits, try await !hasReserve(semaphore.path, retry) { return }
+            if found == permits, try await !hasReserve(semaphore.path, plan) { return }
             let queue = try wrappingErrors { () throws(ZooKeeperError) in
                 try LockQueue(
                     semaphore.path, client: self, configuration: QueueConfiguration(semaphore.options, for: .semaphore),
@@ -54,9 +55,8 @@ extension ZooKeeperClient {
                     operation: "semaphore")
             }
             do throws(LockError) {
-                let lease = try await queue.acquire(
-                    timeout: timeout?.remaining(since: begin), onPosition: nil, file: #fileID, line: #line)
-                return try await replace(semaphore.path, data, lease, within: timeout?.remaining(since: begin))
+                let lease = try await queue.acquire(following: plan, file: #fileID, line: #line)
+                return try await replace(semaphore.path, data, lease, following: plan)
             } catch {
                 // Retry if another client changed the number in the meantime.
                 guard case .permitsDisagree(_, _, _?) = error else { throw error }
@@ -77,20 +77,28 @@ extension ZooKeeperClient {
     public func changeStripes(
         of path: String, to stripes: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
-        let (begin, timeout) = (ContinuousClock.now, behavior.timeout(timeout))
-        let retry = RetryDeadline(timeout)
+        var plan = CallPlan(timeout, on: self)
         let options = Self.resizeOptions(acl, "resizing to \(stripes) stripes")
         let lock = try wrappingErrors { () throws(ZooKeeperError) in
             try stripedLock(path, stripes: stripes, options: options)
         }
-        while let old = try await storedData(lock.path, orCreate: lock.layout.data, acl, retry) {
+        func pathQueue(_ options: DistributedLock.Options, data: [UInt8]?) throws(LockError) -> LockQueue {
+            try wrappingErrors { () throws(ZooKeeperError) in
+                try LockQueue(
+                    lock.path, client: self, configuration: QueueConfiguration(options, for: .stripedLock),
+                    policy: .exclusive, parentData: data, operation: "change of stripes")
+            }
+        }
+        let place = try plan.takePlace(for: pathQueue(options, data: nil))
+        defer { place?.leave() }
+        while let old = try await storedData(lock.path, orCreate: lock.layout.data, acl, plan) {
             guard let found = StripeLayout(old) else {
                 throw .stripesDisagree(lock.path, expected: lock.layout, found: nil)
             }
             if found == lock.layout { return }
             // New stripes inherit the path's ACL.
             var options = options
-            options.acl = try await currentACL(of: lock.path, retry) ?? acl
+            options.acl = try await currentACL(of: lock.path, plan) ?? acl
             let all = try wrappingErrors { [options] () throws(ZooKeeperError) in
                 try MultiLock(
                     (0..<found.count).map { found.path(ofStripe: $0, at: lock.path) }, stripes: (lock.path, found),
@@ -98,17 +106,10 @@ extension ZooKeeperClient {
             }
             // Lock the parent path before the stripes. Its current holder may still acquire a stripe, so the opposite
             // order could deadlock.
-            let pathLease = try await wrappingErrors { [options] () throws(ZooKeeperError) in
-                try LockQueue(
-                    lock.path, client: self, configuration: QueueConfiguration(options, for: .stripedLock),
-                    policy: .exclusive,
-                    parentData: old,
-                    operation: "change of stripes")
-            }.acquire(timeout: timeout?.remaining(since: begin), onPosition: nil, file: #fileID, line: #line)
+            let pathLease = try await pathQueue(options, data: old).acquire(following: plan, file: #fileID, line: #line)
             do throws(LockError) {
-                let lease = try await all.acquire(timeout: timeout?.remaining(since: begin))
-                try await replace(
-                    lock.path, lock.layout.data, lease, pathLease, within: timeout?.remaining(since: begin))
+                let lease = try await all.queue.acquire(all.queues, following: plan, file: #fileID, line: #line)
+                try await replace(lock.path, lock.layout.data, lease, pathLease, following: plan)
                 return await pathLease.release()
             } catch {
                 await pathLease.release()
@@ -118,23 +119,23 @@ extension ZooKeeperClient {
     }
 
     private func replace(
-        _ path: NodePath, _ data: [UInt8], _ lease: Lease, _ pathLease: Lease? = nil, within timeout: Duration?
+        _ path: NodePath, _ data: [UInt8], _ lease: Lease, _ pathLease: Lease? = nil, following plan: CallPlan
     ) async throws(LockError) {
-        do throws(LockError) {
-            // A timeout of zero means "do not wait for other contenders", so allow the request timeout for the server.
-            let limit = timeout == .zero ? configuration.requestTimeout : timeout
-            try await PathReplacement(path: path, client: self, data: data, lease: lease, pathLease: pathLease)
-                .run(by: limit.map { .now + $0.bounded })
-        } catch {
-            await lease.release()
-            throw error
+        // A timeout of zero means "do not wait for other contenders", so allow the request timeout for the server.
+        let plan = plan.waits ? plan : CallPlan(within: configuration.requestTimeout)
+        let replacement = PathReplacement(path: path, client: self, data: data, lease: lease, pathLease: pathLease)
+        let result = await Result { () async throws(LockError) in
+            try await CallPlan.endingAtShutdown(of: self, on: path) { () async throws(LockError) in
+                try await replacement.run(plan)
+            }
         }
         await lease.release()
+        try result.get()
     }
 
     /// Returns the path's ACL, or `nil` if the path has been deleted.
-    private func currentACL(of path: NodePath, _ retry: RetryDeadline) async throws(LockError) -> [ACL]? {
-        try await retry.perform(with: self, on: path) { () async throws(ZooKeeperError) -> [ACL]? in
+    private func currentACL(of path: NodePath, _ plan: CallPlan) async throws(LockError) -> [ACL]? {
+        try await plan.perform(with: self, on: path) { [self] () async throws(ZooKeeperError) -> [ACL]? in
             do throws(ZooKeeperError) {
                 let acl = try await acl(of: path).acl
                 try acl.checkHashes(of: path)
@@ -146,8 +147,8 @@ extension ZooKeeperClient {
         }
     }
 
-    private func hasReserve(_ path: NodePath, _ retry: RetryDeadline) async throws(LockError) -> Bool {
-        try await retry.perform(with: self, on: path) { () async throws(ZooKeeperError) in
+    private func hasReserve(_ path: NodePath, _ plan: CallPlan) async throws(LockError) -> Bool {
+        try await plan.perform(with: self, on: path) { [self] () async throws(ZooKeeperError) in
             PermitReserve(try await childrenIfExists(path) ?? []).permits > 0
         }
     }
@@ -156,9 +157,9 @@ extension ZooKeeperClient {
     /// there is nothing left to change. A path can be empty if it was created manually or as the parent of another
     /// znode.
     private func storedData(
-        _ path: NodePath, orCreate data: [UInt8], _ acl: [ACL], _ retry: RetryDeadline
+        _ path: NodePath, orCreate data: [UInt8], _ acl: [ACL], _ plan: CallPlan
     ) async throws(LockError) -> [UInt8]? {
-        try await retry.perform(with: self, on: path) { () async throws(ZooKeeperError) in
+        try await plan.perform(with: self, on: path) { [self] () async throws(ZooKeeperError) in
             while true {
                 if let (found, stat) = try await getIfExists(path) {
                     guard found.isEmpty else { return found }

@@ -72,7 +72,7 @@ final class LockQueue: Sendable {
 
     /// Returns the queue to use for a call in the current task; see ``Owner/withLabel(_:isolation:_:)``.
     private func withScopedLabel() throws(LockError) -> LockQueue {
-        guard let label = Owner.scopedLabel, !configuration.recipe.isLongRunning else { return self }
+        guard let label = Owner.scopedLabel, !configuration.isLongRunning else { return self }
         if let error = Owner.labelError(label, operation: "acquire", path: path) { throw .session(error) }
         var configuration = configuration
         configuration.label = label
@@ -84,10 +84,11 @@ final class LockQueue: Sendable {
     /// Each waiting call keeps this async frame and those of its callers. Work with large values therefore belongs in
     /// synchronous functions that are not inlined.
     func acquire(
-        _ queues: LockTicket.Queues? = nil, timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?,
+        _ queues: LockTicket.Queues? = nil, following call: CallPlan,
+        onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
         file: String, line: Int
     ) async throws(LockError) -> Lease {
-        let ticket = try startWait(queues, timeout: timeout, onPosition: onPosition)
+        let ticket = try startWait(queues, call, onPosition: onPosition)
         let outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
         if let lease = endWait(of: ticket, outcome, file: file, line: line) { return lease }
         switch outcome {
@@ -98,16 +99,16 @@ final class LockQueue: Sendable {
     }
 
     @inline(never) private func startWait(
-        _ queues: LockTicket.Queues?, timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?
+        _ queues: LockTicket.Queues?, _ call: CallPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) throws(LockError) -> LockTicket {
         let queue = try withScopedLabel()
-        var plan = try WaitPlan(self, paths: queues?.paths, timeout: timeout)
+        var plan = try WaitPlan(self, paths: queues?.paths, call)
         let observed = ObservedWait.start(self)
         do {
-            try plan.begin(in: self, paths: queues?.paths)
+            try plan.begin(call, in: self, paths: queues?.paths)
         } catch {
             plan.end()
-            observed?.ended(with: error, timeout: timeout)
+            observed?.ended(with: error, timeout: call.timeout)
             throw error
         }
         let ticket = LockTicket(queue, queues: queues, consume plan, observed: observed, onPosition: onPosition)
@@ -132,18 +133,10 @@ final class LockQueue: Sendable {
         return error
     }
 
-    func validate(timeout: Duration?) throws(LockError) {
-        guard let timeout, timeout < .zero else { return }
-        throw .session(
-            ZooKeeperError(
-                .invalidArgument, operation: "acquire", path: path,
-                detail: "the timeout must not be negative, but is \(timeout); use zero to try once"))
-    }
-
     /// Acquires the lock only if it is available, and returns `nil` otherwise.
     func tryAcquire(file: String, line: Int) async throws(LockError) -> Lease? {
         try await unlessTimedOut { () async throws(LockError) in
-            try await acquire(timeout: .zero, onPosition: nil, file: file, line: line)
+            try await acquire(following: CallPlan(within: .zero), file: file, line: line)
         }
     }
 }

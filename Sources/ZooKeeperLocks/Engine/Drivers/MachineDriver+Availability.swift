@@ -1,17 +1,7 @@
 import ZooKeeper
 import _ZooKeeperMutex
 
-/// A queue that was too busy for a call that does not wait. It may still be free for a call with another claim.
-struct BusyQueue: Hashable, Sendable {
-    var pathHash: Int
-    var claim: Claim
-}
-
-/// Keeps calls that do not wait out of a busy queue.
-///
-/// The znode of such a call stays in the queue for one round trip, and makes the next call fail too. With more than one
-/// call per round trip, the lock would never be granted again. After a failure, the session's calls therefore read the
-/// queue before they enter it, until one of them gets the lock or none has failed for a session timeout.
+/// Performs the ``AvailabilityCheck`` of a call that does not wait.
 extension MachineDriver {
     func enterQueueUnlessBusy(in session: Session) {
         guard ticket.plan.onlyIfAvailable, expectsBusyQueue(in: session) else { return enterQueue(in: session) }
@@ -22,17 +12,19 @@ extension MachineDriver {
     func recordAvailability(_ outcome: Contender.Outcome) {
         switch outcome {
         case .granted(let grant):
-            grant.session.services.busyQueues.withLock { for queue in 0..<queueCount { $0.remove(busyQueue(queue)) } }
+            grant.session.services.availability.withLock {
+                for queue in 0..<queueCount { $0.busyQueues.remove(busyQueue(queue)) }
+            }
         case .exited(let exit):
             guard exit.reason == .unavailable, let session = ticket.reservation?.session else { return }
-            let queue = BusyQueue(pathHash: exit.path.hashValue, claim: lockQueue.policy.claim)
+            let queue = AvailabilityCheck.History.Queue(pathHash: exit.path.hashValue, claim: lockQueue.policy.claim)
             let expiry = Uptime.now + session.timeout
-            session.services.busyQueues.withLock { $0.insert(queue, until: expiry) }
+            session.services.availability.withLock { $0.busyQueues.insert(queue, until: expiry) }
         }
     }
 
-    private func busyQueue(_ queue: Int) -> BusyQueue {
-        BusyQueue(pathHash: pathHash(ofQueue: queue), claim: lockQueue.policy.claim)
+    private func busyQueue(_ queue: Int) -> AvailabilityCheck.History.Queue {
+        .init(pathHash: pathHash(ofQueue: queue), claim: lockQueue.policy.claim)
     }
 
     private func expectsBusyQueue(in session: Session) -> Bool {
@@ -41,57 +33,38 @@ extension MachineDriver {
         // The caller expects to be notified of its position, which only a znode has.
         guard ticket.onPosition == nil || configuration.turns != nil else { return false }
         let now = Uptime.now
-        return session.services.busyQueues.withLock { recent in
-            (0..<queueCount).contains { recent.contains(busyQueue($0), at: now) }
+        return session.services.availability.withLock { recent in
+            (0..<queueCount).contains { recent.busyQueues.contains(busyQueue($0), at: now) }
         }
     }
 
-    /// Usually takes one round trip. After an error or in a shutdown, the usual entry retries or reports the cause.
     private func checkAvailability(in session: Session) {
-        let (policy, stripes) = (lockQueue.policy, ticket.queues?.stripes)
-        let settingsPath = stripes?.path ?? (policy.isSemaphore ? lockQueue.path : nil)
-        let check = Locked(AvailabilityCheck(pendingCount: queueCount + (settingsPath == nil ? 1 : 2)))
-        let record: @Sendable (AvailabilityCheck.Finding) -> Void = { [self] finding in
-            switch check.withLock({ $0.record(finding) }) {
-            case .busy(let queue, let position) where !client.isShuttingDown: post(.foundBusy(queue: queue, position))
-            case .busy, .nothing, .inconclusive: enterQueue(in: session)
+        let initial = AvailabilityCheck(
+            paths: paths, policy: lockQueue.policy, acl: configuration.acl, stripes: ticket.queues?.stripes)
+        let check = Locked(initial)
+        let services = session.services
+        @Sendable func step(
+            _ handle: (inout AvailabilityCheck, inout AvailabilityCheck.History) -> AvailabilityCheck.Action?
+        ) {
+            switch check.withLock({ check in services.availability.withLock { handle(&check, &$0) } }) {
+            case .send(let query): send(query)
+            case .reject(let queue, let position) where !client.isShuttingDown: post(.foundBusy(queue: queue, position))
+            case .reject, .enter: enterQueue(in: session)
             case nil: break
             }
         }
-        session.submit(AvailabilityCheck.barrier(for: paths, acl: configuration.acl), deadline: deadline) {
-            record(AvailabilityCheck.finding(ofBarrier: $0))
-        }
-        if let settingsPath {
-            session.submit(.get(settingsPath, watch: nil), deadline: deadline) {
-                guard case .success(.data(let data, _)) = $0 else { return record(.inconclusive) }
-                let matches =
-                    stripes.map { $0.layout == StripeLayout(data) } ?? (ParentData(data).permits == policy.permits)
-                record(matches ? .nothing : .inconclusive)
-            }
-        }
-        for (queue, path) in paths.enumerated() {
-            session.services.listings.list(path, in: session, within: client.configuration.requestTimeout) {
-                let position = try? $0.get().read { self.shareListing(QueueListing($0), in: session.services) }
-                    .positionIfBusy(for: policy)
-                guard let position else { return record(.nothing) }
-                self.checkForTurns(at: position, in: path, session) {
-                    record($0 ? .nothing : .busy(queue: queue, position))
+        @Sendable func send(_ query: AvailabilityCheck.Query) {
+            guard case .list(let queue) = query else {
+                return session.submit(initial.request(for: query), deadline: deadline) { result in
+                    let expiry = Uptime.now + session.timeout
+                    step { $0.handle(result, of: query, &$1, until: expiry) }
                 }
             }
+            services.listings.list(path(ofQueue: queue), in: session, within: client.configuration.requestTimeout) {
+                let listing = try? $0.get().read { self.shareListing(QueueListing($0), in: services) }
+                step { $0.handle(listing, ofQueue: queue, $1, at: .now) }
+            }
         }
-    }
-
-    /// Reports whether the call must enter a busy queue after all; see ``AvailabilityCheck/mayBeIdle(_:)``.
-    private func checkForTurns(
-        at position: QueueView.Ahead, in path: NodePath, _ session: Session, report: @escaping @Sendable (Bool) -> Void
-    ) {
-        guard AvailabilityCheck.needsRecord(at: position),
-            !session.services.strictHolders.withLock({ $0.contains(position.head, at: .now) })
-        else { return report(false) }
-        session.submit(.get(path.appending(unchecked: position.head), watch: nil), deadline: deadline) {
-            let (mayBeIdle, expiry) = (AvailabilityCheck.mayBeIdle($0), Uptime.now + session.timeout)
-            if !mayBeIdle { session.services.strictHolders.withLock { $0.insert(position.head, until: expiry) } }
-            report(mayBeIdle)
-        }
+        initial.queries.forEach(send)
     }
 }

@@ -91,7 +91,7 @@ extension MachineDriver {
 
     /// Returns whether the contender keeps waiting although it cannot set a watch, as jobs and elections do.
     private func outlasts(_ failure: RequestFailure) -> Bool {
-        failure.code == .tooManyWatches && configuration.recipe.isLongRunning
+        failure.code == .tooManyWatches && configuration.isLongRunning
     }
 
     /// Checks after a delay whether a znode that cannot be watched still exists. If it does, this reports `throttled`

@@ -18,6 +18,8 @@ protocol MachineDriver: ContenderDriver {
     var queueCount: Int { get }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
+    /// A requirement, so that each driver gets a specialized copy for callers that do not know its type.
+    var hasExitReason: Bool { get }
 
     func path(ofQueue queue: Int) -> NodePath
     func pathHash(ofQueue queue: Int) -> Int
@@ -38,6 +40,8 @@ protocol MachineDriver: ContenderDriver {
 }
 
 extension MachineDriver {
+    var hasExitReason: Bool { withCore { $0.machine.exitReason != nil } }
+
     var client: ZooKeeperClient { lockQueue.client }
     var configuration: QueueConfiguration { lockQueue.configuration }
     /// The deadline for a request that is sent now.

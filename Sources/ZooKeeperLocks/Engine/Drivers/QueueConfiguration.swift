@@ -32,6 +32,11 @@ struct QueueConfiguration: Sendable {
     var expectsBusyQueue = false
     /// The path of the keyed lock that this queue belongs to, if any.
     var keyedParent: NodePath?
+    /// Whether a call lasts as long as its service. It is admitted first, and outlasts the client's limits.
+    var isLongRunning = false
+    /// Whether all calls wait for the same result, so that one waiter in the queue is enough.
+    var sharesResult = false
+    /// Only for metrics and logs.
     var recipe = RecipeKind.lock
     var metricsName: String?
 

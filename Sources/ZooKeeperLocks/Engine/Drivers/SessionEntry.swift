@@ -13,7 +13,7 @@ final class SessionEntry<Driver: MachineDriver>: RequestOwner {
         (self.driver, self.session, services) = (driver, session, session.services)
     }
 
-    var hasEnded: Bool { driver.withCore { $0.machine.exitReason != nil } }
+    var hasEnded: Bool { driver.hasExitReason }
 
     func post(_ event: Driver.Machine.Event) { driver.post(event, of: self) }
 }

@@ -43,6 +43,37 @@ struct Timeout {
         return .session(error)
     }
 
+    /// Returns the error for a call whose last request outside a queue, for `recipePath`, has failed with `last`.
+    func error(after last: ZooKeeperError, at recipePath: NodePath, of client: ZooKeeperClient) -> LockError {
+        guard let cause = last.code.isBusy ? last.code : last.causeOfTimeout else { return error(of: client) }
+        let detail = "the timeout expired: " + (cause.isBusy ? cause.advice : last.detail)
+        return client.behavior.error(
+            forTimeout: .timeout(causedBy: cause, operation: last.operation, path: recipePath, detail: detail))
+    }
+
+    /// The same for a call that holds the lock. `last` may be a conflict with other contenders.
+    func holderError(after last: ZooKeeperError, of client: ZooKeeperClient) -> LockError {
+        let timedOut = LockError.timedOut(path, ahead: 0, holder: nil)
+        guard last.isRetriable else { return timedOut }
+        return client.behavior.error(
+            forTimeout: .timeout(causedBy: last.code, operation: last.operation, path: path, detail: last.detail),
+            formerly: timedOut)
+    }
+
+    /// Returns the error for requests that wait for no other contender, such as those of a batch claim.
+    func requestError(_ operation: String, after last: RequestFailure? = nil, of client: ZooKeeperClient)
+        -> ZooKeeperError
+    {
+        if let obstacle = client.timeoutError(operation: operation, path: path) { return obstacle }
+        var error = last?.error(operation: operation, path: path) ?? silenceError(operation, of: client)
+        if delay != nil, !client.hasRecentOutage { (error.diagnosis, error.detail) = (.backlog, Self.backlogDetail) }
+        return error
+    }
+
+    func silenceError(_ operation: String, of client: ZooKeeperClient) -> ZooKeeperError {
+        ZooKeeperError(.requestTimedOut, operation: operation, path: path, detail: client.explaining(Self.noResponse))
+    }
+
     private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
         let isBacklog = isResponding && delay != nil && !client.hasRecentOutage
         var error = ZooKeeperError.timeout(
@@ -59,7 +90,7 @@ struct Timeout {
         await client.data(of: node, within: .milliseconds(500)).flatMap(Owner.init)
     }
 
-    static let backlogDetail = "this client has a backlog of lock calls; reduce its load, or add instances"
+    private static let backlogDetail = "this client has a backlog of lock calls; reduce its load, or add instances"
     static let outageLimitDetail =
         "calls have reached maximumWaitingCalls while the servers did not respond; retry later, and check that the "
         + "servers are reachable and have a quorum"

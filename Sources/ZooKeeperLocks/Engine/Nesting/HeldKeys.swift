@@ -55,15 +55,14 @@ final class HeldKeys: Sendable {
     /// Waits until no other nested call uses the lease, and joins it for `keys`.
     ///
     /// - Returns: `nil` if the lease has been released in the meantime.
-    func join(_ keys: [String], timeout: Duration?, file: String, line: Int) async throws(LockError) -> HeldKeys? {
+    func join(_ keys: [String], _ plan: CallPlan, file: String, line: Int) async throws(LockError) -> HeldKeys? {
         let queue = lease.contender.lockQueue
         let outer = scope.withLock { scope in
             let outer = scope ?? ReentrantScope(lease, of: queue, within: nil)
             scope = outer
             return outer
         }
-        let deadline = timeout.map { ContinuousClock.now + $0.bounded }
-        guard let inner = try await queue.join(outer, until: deadline, file: file, line: line) else { return nil }
+        guard let inner = try await queue.join(outer, plan, file: file, line: line) else { return nil }
         guard lease.deferRelease() else {
             inner.scope?.leaveEnclosingScope()
             return nil

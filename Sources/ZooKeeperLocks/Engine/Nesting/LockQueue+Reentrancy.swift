@@ -19,18 +19,16 @@ extension LockQueue {
     ///
     /// - Parameters:
     ///   - mayOutlastScope: Whether the enclosing scope can end while this call waits, so that there is no deadlock.
-    ///   - acquire: Acquires a lease within the remaining timeout. `outer` is the enclosing scope that does not cover the
-    ///     claim, if there is one.
+    ///   - acquire: Acquires a lease. `outer` is the enclosing scope that does not cover the claim, if there is one.
     func joinOrAcquire(
-        timeout: Duration?, mayOutlastScope: Bool = false, file: String, line: Int,
-        _ acquire: (Duration?, _ outer: ReentrantScope?) async throws(LockError) -> Lease
+        _ plan: CallPlan, mayOutlastScope: Bool = false, file: String, line: Int,
+        _ acquire: (_ outer: ReentrantScope?) async throws(LockError) -> Lease
     ) async throws(LockError) -> BodyLease {
         // An invalid timeout is passed on to `acquire`, which rejects it.
-        guard configuration.isReentrant, timeout.map({ $0 >= .zero }) ?? true else {
-            return BodyLease(lease: try await acquire(timeout, nil))
+        guard configuration.isReentrant, plan.timeout.map({ $0 >= .zero }) ?? true else {
+            return BodyLease(lease: try await acquire(nil))
         }
-        let begin = ContinuousClock.now
-        let deadline = timeout.map { begin + $0.bounded }
+
         var enclosing: ReentrantScope?
         while let outer = ReentrantScope.innermost[.init(self)]?.nearestOpen {
             guard outer.claim.covers(policy.claim) else {
@@ -38,15 +36,15 @@ extension LockQueue {
                 enclosing = outer
                 break
             }
-            if let joined = try await join(outer, until: deadline, file: file, line: line) { return joined }
+            if let joined = try await join(outer, plan, file: file, line: line) { return joined }
         }
-        let lease = try await acquire(timeout?.remaining(since: begin), enclosing)
+        let lease = try await acquire(enclosing)
         return BodyLease(lease: lease, scope: ReentrantScope(lease, of: self, within: enclosing))
     }
 
     /// - Returns: `nil` if the scope has ended in the meantime, or no longer covers the claim.
     func join(
-        _ outer: ReentrantScope, until deadline: ContinuousClock.Instant?, file: String, line: Int
+        _ outer: ReentrantScope, _ plan: CallPlan, file: String, line: Int
     ) async throws(LockError) -> BodyLease? {
         guard let lease = outer.lease else { return nil }
         // The enclosing body may still be running after a loss, but a nested body must not start under a lost lease.
@@ -56,10 +54,8 @@ extension LockQueue {
         try checkNotLost()
         if Task.isCancelled { throw .cancelled(path) }
         // A chain of tasks that each join the previous one would keep the lock and delay a shutdown indefinitely.
-        if client.isShuttingDown, !ShutdownExemption.allowsJoining(on: client) {
-            throw .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
-        }
-        switch await outer.admit(as: policy.claim, until: deadline) {
+        if client.isShuttingDown, !ShutdownExemption.allowsJoining(on: client) { throw .shuttingDown(path) }
+        switch await outer.admit(as: policy.claim, until: plan.deadline) {
         case .ended: return nil
         case .cancelled:
             // A loss also cancels the body's tasks, and the cancellation can arrive before the loss notification.

@@ -137,7 +137,7 @@ final class ReentrantScope: Sendable {
     ///
     /// - Parameter deadline: When to stop waiting, or `nil` for no limit. If it has already passed, the nested scope is
     ///   admitted immediately or not at all.
-    func admit(as claim: Claim, until deadline: ContinuousClock.Instant?) async -> Admission {
+    func admit(as claim: Claim, until deadline: Uptime?) async -> Admission {
         let share = Self.share(of: claim)
         let mayWait = deadline.map { $0 > .now } ?? true
         let turn = PlainWait<Admission>()
@@ -152,7 +152,7 @@ final class ReentrantScope: Sendable {
             return nil
         }
         if let immediate { return immediate }
-        turn.start(until: deadline.map(Uptime.init)) { [self] reason in
+        turn.start(until: deadline) { [self] reason in
             withdraw(turn) { reason == .timedOut ? .timedOut(ahead: $0) : .cancelled }
         }
         // Observe the loss directly, because it cancels the body but not the unstructured tasks that the body started.

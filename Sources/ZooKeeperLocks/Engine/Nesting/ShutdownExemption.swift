@@ -26,6 +26,11 @@ struct ShutdownExemption {
     /// Whether the request outlasts the graceful shutdown of the calling task's service.
     var fromService: Bool { !serviceSponsors.bodies.isEmpty }
 
+    /// Returns whether a shutdown has begun that the request does not outlast.
+    func endsWait(on client: ZooKeeperClient) -> Bool {
+        !fromService && ServiceShutdown.hasBegun || client.shutdownEndsWait(isForHolder: fromClient)
+    }
+
     static let none = ShutdownExemption()
 }
 

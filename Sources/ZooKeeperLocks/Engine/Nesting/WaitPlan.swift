@@ -1,7 +1,7 @@
 import Logging
 import ZooKeeper
 
-/// How one call waits for a lock, given what the calling task already holds and whether its service is shutting down.
+/// How a call waits in one queue, given what the calling task already holds and whether its service is shutting down.
 struct WaitPlan: Sendable {
     private indirect enum Obstacle: Sendable {
         /// The caller's service is shutting down, so the call takes the lock only if it is free.
@@ -14,6 +14,8 @@ struct WaitPlan: Sendable {
 
     /// How long a task waits for the body that started it before a warning is logged.
     private static let warningDelay = Duration.seconds(3)
+    /// How long a step waits for the servers if earlier steps have used up the timeout.
+    private static let lastTryLimit = Duration.milliseconds(400)
 
     /// The longest time to wait; `nil` for no limit, and zero to take the lock only if it is free.
     private(set) var timeout: Duration?
@@ -44,8 +46,9 @@ struct WaitPlan: Sendable {
 
     /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
-    @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, timeout: Duration?) throws(LockError) {
-        try lockQueue.validate(timeout: timeout)
+    @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, _ call: CallPlan) throws(LockError) {
+        try call.validate(on: lockQueue.path)
+        let timeout = call.remainder(on: lockQueue.client)
         self.timeout = timeout
         let bodies = RunningBody.enclosing
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet || ServiceShutdown.hasBegun else {
@@ -98,12 +101,23 @@ struct WaitPlan: Sendable {
     /// Counts the call as waiting, and sets its deadline.
     ///
     /// - Throws: An error if the client has too many waiting calls.
-    @inline(never) mutating func begin(in lockQueue: LockQueue, paths: [NodePath]? = nil) throws(LockError) {
+    @inline(never) mutating func begin(_ call: CallPlan, in lockQueue: LockQueue, paths: [NodePath]? = nil)
+        throws(LockError)
+    {
         let client = lockQueue.client
-        place = try .take(
-            for: lockQueue.configuration.recipe, at: lockQueue.path, of: paths, depth: caller.depth,
-            hasTimeout: timeout != nil, on: client)
-        limit = (onlyIfAvailable ? client.behavior.responseLimit : timeout?.bounded).map { ($0, .now + $0) }
+        if !call.hasPlace {
+            place = try .take(
+                at: lockQueue.path, of: paths, depth: caller.depth, hasTimeout: timeout != nil,
+                isReader: lockQueue.policy.claim == .read,
+                isLongRunning: lockQueue.configuration.isLongRunning, on: client)
+        }
+        guard onlyIfAvailable else {
+            if let timeout, let end = call.deadline { limit = (timeout.bounded, end) }
+            return
+        }
+        var length = client.behavior.responseLimit
+        if call.waits, obstacle == nil { length = min(length, Self.lastTryLimit) }
+        limit = (length, .now + length)
     }
 
     /// Starts `wait` with everything that can end it early.
@@ -139,11 +153,11 @@ struct WaitPlan: Sendable {
     @inline(never) func explaining(_ error: LockError) -> LockError {
         guard let obstacle else { return error }
         if case .shutdown = obstacle, case .session(let cause) = error, cause.code == .requestTimedOut {
-            return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: cause.path))
+            return .shuttingDown(cause.path)
         }
         guard case .timedOut(let path, let ahead, var holder) = error else { return error }
         switch obstacle {
-        case .shutdown: return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
+        case .shutdown: return .shuttingDown(path)
         case .ownLease(let conflict):
             // Log the cause too, because the methods that return `nil` on a timeout have no error to carry it.
             conflict.warn("a wait timed out because the calling task already holds the lock")

@@ -126,14 +126,14 @@ public struct BatchClaim: Sendable {
     ) async throws(LockError) -> ClaimedBatch {
         let items = items.map(ItemName.init)
         if let error = validationError(items, count) { throw .session(error) }
-        let hasTimeout = timeout != nil
-        let timeout = try client.behavior.claimTimeout(timeout, on: path)
-        let place = try WaitingPlace.take(
-            for: .batchClaim, at: path, hasTimeout: hasTimeout, on: client, metrics: metrics)
+        var plan = CallPlan(timeout, on: client)
+        let limit = try client.behavior.claimLimit(plan.timeout, on: path)
+        guard limit > .zero else { throw .session(Timeout(path: path).silenceError("batch claim", of: client)) }
+        let place = try plan.takePlace(at: path, on: client, metrics: metrics, operation: "batch claim")
         defer { place?.leave() }
-        let limit = (timeout ?? client.configuration.requestTimeout).bounded
-        let deadline = ContinuousClock.now + limit
-        return try await client.endingAtShutdownInOutage("batch claim", on: path) { () async throws(LockError) in
+        let deadline = ContinuousClock.now + limit.bounded
+        return try await CallPlan.endingAtShutdown(of: client, on: path, operation: "batch claim") {
+            () async throws(LockError) in
             try await claim(items, upTo: count, by: deadline, (file, line))
         }
     }
@@ -144,8 +144,16 @@ public struct BatchClaim: Sendable {
         // Other workers may hold most of the items, so at first reserve room only for the first requests.
         var reserved = min(count, items.count, ClaimRound.maximumInFlight)
         while true {
-            let session = try await session(by: deadline)
-            switch await claim(items, upTo: count, reserving: reserved, in: session, by: deadline, origin) {
+            let session: Session
+            do {
+                session = try await client.session("batch claim", until: deadline)
+            } catch {
+                guard error.code == .cancelled || error.code == .requestTimedOut else { throw .session(error) }
+                throw self.error(RequestFailure(error.code, detail: error.detail))
+            }
+            guard !isRejectedByShutdown else { throw error(.shuttingDown) }
+            var delay: AdmissionDelay?
+            switch await claim(items, upTo: count, reserving: reserved, in: session, by: deadline, &delay, origin) {
             case .success(let batch): return batch
             // The markers and claims were deleted with the expired session, so the items are free again.
             case .failure(let failure) where failure.code == .sessionExpired && ContinuousClock.now < deadline:
@@ -155,7 +163,9 @@ public struct BatchClaim: Sendable {
             where failure.code == .tooManyEphemeralNodes && !failure.wasNeverSent
                 && ContinuousClock.now < deadline:
                 reserved = min(count, items.count)
-            case .failure(let failure): throw error(failure)
+            case .failure(var failure):
+                if failure.code == .requestTimedOut, failure.detail.isEmpty { failure.detail = session.timeoutDetail }
+                throw error(failure, after: delay)
             }
         }
     }
@@ -163,33 +173,26 @@ public struct BatchClaim: Sendable {
     /// Makes one attempt in one session. This runs off the caller's actor, which may be busy, because `maximumHold` is
     /// measured from the moment when the batch is confirmed.
     ///
-    /// - Parameter reserved: The number of items to reserve room for.
+    /// - Parameters:
+    ///   - reserved: The number of items to reserve room for.
+    ///   - delay: Receives what has delayed a failed attempt in the client.
     /// - Returns: A batch whose lease is confirmed and being renewed. On failure, no items remain claimed.
     @concurrent private func claim(
         _ items: [ItemName], upTo count: Int, reserving reserved: Int, in session: Session,
-        by deadline: ContinuousClock.Instant,
-        _ origin: (file: String, line: Int)
+        by deadline: ContinuousClock.Instant, _ delay: inout AdmissionDelay?, _ origin: (file: String, line: Int)
     ) async -> Result<ClaimedBatch, RequestFailure> {
         let admission = ClaimAdmission(
             self, items, count: reserved, in: session, timeout: (deadline - .now, Uptime(deadline)))
         var result: ClaimedBatch?
-        defer { admission.end(with: result) }
-        func explained(_ failure: RequestFailure) -> RequestFailure {
-            var failure = failure
-            if failure.code == .requestTimedOut, !client.hasRecentOutage,
-                admission.reservation.current?.delay != nil
-            {
-                failure.detail = Timeout.backlogDetail
-            } else if failure.code == .requestTimedOut, failure.detail.isEmpty {
-                failure.detail = session.timeoutDetail
-            }
-            return failure
+        defer {
+            if result == nil { delay = admission.reservation.current?.delay }
+            admission.end(with: result)
         }
-        if case .failure(let failure) = await admission.wait.outcome() { return .failure(explained(failure)) }
+        if case .failure(let failure) = await admission.wait.outcome() { return .failure(failure) }
         let run = ClaimRun(
             self, items, wanted: count, in: session, by: deadline, ticket: admission.reservation.current?.ticket)
         switch await run.run() {
-        case .failure(let failure): return .failure(explained(failure))
+        case .failure(let failure): return .failure(failure)
         case .success(let obtained):
             let claimed = obtained.map {
                 ClaimedBatch.Claimed(
@@ -200,7 +203,7 @@ public struct BatchClaim: Sendable {
             let batch = ClaimedBatch(self, claimed, session, file: origin.file, line: origin.line)
             if let failure = await batch.confirm(by: deadline) {
                 await batch.releaseUnused()
-                return .failure(explained(failure))
+                return .failure(failure)
             }
             batch.startRenewal()
             // If a shutdown began during the claim, it would otherwise have to wait for the whole batch.
@@ -218,34 +221,16 @@ public struct BatchClaim: Sendable {
         client.shutdownEndsWait(isForHolder: ShutdownExemption(for: [path], on: client).fromClient)
     }
 
-    private func error(_ failure: RequestFailure) -> LockError {
+    private func error(_ failure: RequestFailure, after delay: AdmissionDelay? = nil) -> LockError {
         if failure.code == .cancelled { return .cancelled(path) }
-        let cause = failure.code == .requestTimedOut ? client.timeoutError(operation: "batch claim", path: path) : nil
-        var error = cause ?? failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path)
-        if cause == nil, failure.detail == Timeout.backlogDetail { error.diagnosis = .backlog }
+        if failure.code == .requestTimedOut {
+            return .session(Timeout(path: path, delay: delay).requestError("batch claim", after: failure, of: client))
+        }
+        var error = failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path)
         if error.code == .tooManyEphemeralNodes, error.diagnosis == nil, client.hasRecentOutage {
             error.diagnosis = .outage
         }
         return .session(error)
-    }
-
-    private func session(by deadline: ContinuousClock.Instant) async throws(LockError) -> Session {
-        let session = PlainWait<Result<Session, LockError>>()
-        let wait = client.whenSession { session.finish($0.mapError { .session($0) }) }
-        defer { if let wait { client.stopWaitingForSession(wait) } }
-        session.start(until: Uptime(deadline)) { reason in
-            guard reason == .timedOut else { return session.finish(.failure(.cancelled(path))) }
-            let detail = client.explaining("timed out waiting for a session")
-            let error =
-                client.timeoutError(operation: "batch claim", path: path)
-                ?? ZooKeeperError(.requestTimedOut, operation: "batch claim", detail: detail)
-            session.finish(.failure(.session(error)))
-        }
-        let opened = try await session.outcome().get()
-        guard !isRejectedByShutdown else {
-            throw .session(RequestFailure.shuttingDown.error(operation: "batch claim", path: path))
-        }
-        return opened
     }
 
     // MARK: Validation

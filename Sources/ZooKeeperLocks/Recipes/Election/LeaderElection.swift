@@ -89,7 +89,7 @@ public struct LeaderElection: Sendable {
                 detail: "revocationGracePeriod must not be negative, but is \(period)")
         }
         self.options = options
-        var configuration = QueueConfiguration(recipe: .election)
+        var configuration = QueueConfiguration(isLongRunning: true, recipe: .election)
         configuration.label = options.label
         configuration.payload = options.data.isEmpty ? nil : options.data
         configuration.acl = options.acl

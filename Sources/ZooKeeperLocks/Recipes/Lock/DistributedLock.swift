@@ -85,12 +85,17 @@ public struct DistributedLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        let timeout = client.behavior.timeout(timeout)
+        try await acquire(CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
+    }
+
+    @inline(__always) private func acquire(
+        _ plan: CallPlan, onPosition: (@Sendable (QueuePosition) -> Void)? = nil, file: String, line: Int
+    ) async throws(LockError) -> Lease {
         guard let share else {
-            return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+            return try await queue.acquire(following: plan, onPosition: onPosition, file: file, line: line)
         }
         return try await share.turns.acquire(
-            share, queue, timeout: timeout, onPosition: onPosition, file: file, line: line)
+            share, queue, following: plan, onPosition: onPosition, file: file, line: line)
     }
 
     /// Acquires the lock if it is free, and returns `nil` otherwise. This method waits for the server's response, but
@@ -210,9 +215,9 @@ public struct DistributedLock: Sendable {
     @inline(never) private func reenter(
         timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> LockQueue.BodyLease {
-        try await queue.joinOrAcquire(timeout: client.behavior.timeout(timeout), file: file, line: line) {
-            remaining, _ async throws(LockError) in
-            try await acquire(timeout: remaining, file: file, line: line)
+        let plan = CallPlan(timeout, on: client)
+        return try await queue.joinOrAcquire(plan, file: file, line: line) { _ async throws(LockError) in
+            try await acquire(plan, file: file, line: line)
         }
     }
 }

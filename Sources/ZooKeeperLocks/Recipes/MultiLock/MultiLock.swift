@@ -33,8 +33,8 @@ public struct MultiLock: Sendable {
     public var client: ZooKeeperClient { queue.client }
     /// The options that the multi-lock was created with.
     public var options: Options { Options(queue.configuration) }
-    private let queue: LockQueue
-    private let queues: LockTicket.Queues
+    let queue: LockQueue
+    let queues: LockTicket.Queues
 
     /// The maximum number of paths in one multi-lock.
     public static let maximumPaths = 1000
@@ -129,7 +129,7 @@ public struct MultiLock: Sendable {
         line: Int = #line
     ) async throws(LockError) -> Lease {
         try await queue.acquire(
-            queues, timeout: client.behavior.timeout(timeout), onPosition: onPosition, file: file, line: line)
+            queues, following: CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
     }
 
     /// Acquires the locks if all of them are free, and returns `nil` otherwise. This method waits for the server's

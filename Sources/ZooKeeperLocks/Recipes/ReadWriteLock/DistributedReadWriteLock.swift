@@ -96,9 +96,16 @@ public struct DistributedReadWriteLock: Sendable {
             file: String = #fileID,
             line: Int = #line
         ) async throws(LockError) -> Lease {
+            try await acquire(CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
+        }
+
+        private func acquire(
+            _ plan: CallPlan, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
+        )
+            async throws(LockError) -> Lease
+        {
             guard let outer = enclosingLease else {
-                let timeout = client.behavior.timeout(timeout)
-                return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+                return try await queue.acquire(following: plan, onPosition: onPosition, file: file, line: line)
             }
             try checkNesting(in: outer)
             // Do not wait: a contender that blocks this request may itself be waiting for the outer lease.
@@ -174,12 +181,13 @@ public struct DistributedReadWriteLock: Sendable {
         func joinOrAcquire(
             timeout: Duration?, onlyIfAvailable: Bool = false, file: String, line: Int
         ) async throws(LockError) -> LockQueue.BodyLease {
-            try await queue.joinOrAcquire(
-                timeout: client.behavior.timeout(timeout),
+            let plan = CallPlan(timeout, on: client)
+            return try await queue.joinOrAcquire(
+                plan,
                 mayOutlastScope: queue.configuration.isReentrant && client.behavior.letsStartedTasksWait
                     && enclosingLease == nil, file: file, line: line
-            ) { remaining, _ async throws(LockError) in
-                guard onlyIfAvailable else { return try await acquire(timeout: remaining, file: file, line: line) }
+            ) { _ async throws(LockError) in
+                guard onlyIfAvailable else { return try await acquire(plan, onPosition: nil, file: file, line: line) }
                 // If a nested reader is blocked by a writer, report the lock as unavailable instead of throwing
                 // `wouldDeadlock`.
                 if let lease = try await tryAcquire(file: file, line: line) { return lease }

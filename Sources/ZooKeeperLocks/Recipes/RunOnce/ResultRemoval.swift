@@ -56,13 +56,16 @@ struct ResultRemoval: Sendable {
         }
         // A recreated result has the same version as the removed one, so a second removal could mistake it for that.
         var configuration = QueueConfiguration(recipe: .runOnce)
-        configuration.isSingleUse = true
+        (configuration.isSingleUse, configuration.sharesResult) = (true, client.behavior.queuesOneWaiterForAResult)
         let lock = try DistributedLock(parent.appending("%removal"), client: client, configuration: configuration)
         return try await lock.withLock { lease in
-            let own = try await read(lease) { () async throws(ZooKeeperError) in try await client.get(lease.node).stat }
+            let own = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
+                try await client.get(lease.node).stat
+            }
             let cutoff = own.ctime - Int64(min(age / .milliseconds(1), 1e15).rounded(.up))
-            var names = try await read(lease) { () async throws(ZooKeeperError) in try await client.children(parent) }[
-                ...]
+            var names = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
+                try await client.children(parent)[...]
+            }
             var count = 0
             while !names.isEmpty {
                 if client.mustStopCurrentTask { throw CancellationError() }
@@ -162,7 +165,9 @@ struct ResultRemoval: Sendable {
             for path in paths {
                 group.addTask {
                     do {
-                        return try await read(lease) { () async throws(ZooKeeperError) in try await request(path) }
+                        return try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
+                            try await request(path)
+                        }
                     } catch LockError.session(let error) where error.code == .notAuthorized {
                         firstDenial.resolve(.session(error))
                         return nil
@@ -171,10 +176,5 @@ struct ResultRemoval: Sendable {
             }
             return try await group.reduce(into: []) { values, value in if let value { values.append(value) } }
         }
-    }
-
-    private func read<Value>(_ lease: Lease, _ request: () async throws(ZooKeeperError) -> Value) async throws -> Value
-    {
-        try await RetryDeadline.whileHeld(lease).perform(with: client, on: parent, request)
     }
 }

@@ -22,10 +22,10 @@ extension RunOnce {
         let evaluator = call.evaluator
         while true {
             // The previous holder may already have stored a result.
-            let snapshot = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
+            let snapshot = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
                 try await readResultForWriting()
             }
-            let decision = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
+            let decision = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
                 try await evaluate(snapshot, evaluator)
             }
             if let value = try value(of: decision) { return value }
@@ -62,7 +62,7 @@ extension RunOnce {
         // The task is not cancelled with the caller.
         return try await Task {
             await Result { () async throws(LockError) in
-                let limit = ContinuousClock.now + client.configuration.requestTimeout
+                let limit = CallPlan(within: client.configuration.requestTimeout)
                 return try await publish(.value(bytes), replacing: snapshot, lease, despiteLossUntil: limit)
             }
         }.value.get()
@@ -81,7 +81,7 @@ extension RunOnce {
     /// - Returns: `false` if the result was invalidated during the computation.
     private func publish(
         _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceSnapshot, _ lease: Lease,
-        despiteLossUntil limit: ContinuousClock.Instant? = nil
+        despiteLossUntil limit: CallPlan? = nil
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
         let record = RunOnceRecord(kind, run: run, owner: .current(label: options.label)).data
@@ -99,10 +99,11 @@ extension RunOnce {
         var losses = 0
         while true {
             let begin = ContinuousClock.now
-            let deadline = limit.flatMap { begin < $0 && lease.currentLoss() != .sessionExpired ? $0 : nil }
-            if deadline == nil { try lease.checkHeld() }
+            let grace = limit.flatMap { !$0.hasExpired && lease.currentLoss() != .sessionExpired ? $0 : nil }
+            if grace == nil { try lease.checkHeld() }
             do throws(ZooKeeperError) {
-                let results = try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
+                let results = try await ZooKeeperClient.withDeadline(grace?.deadline?.instant) {
+                    () async throws(ZooKeeperError) in
                     try await client.commit(transaction)
                 }
                 recordTimestamp(of: results, sentAt: begin)
@@ -114,8 +115,10 @@ extension RunOnce {
                     throw lease.recordDeletedNode()
                 case (.nodeExists, _), (.badVersion, _), (.noNode, _):
                     // An earlier attempt may have stored this result even though its response was lost.
-                    let retry = deadline.flatMap { lease.isHeld ? nil : RetryDeadline.until($0) } ?? .whileHeld(lease)
-                    let found = try await retrying(retry) { () async throws(ZooKeeperError) in
+                    let plan = lease.isHeld ? nil : grace
+                    let found = try await (plan ?? .unlimited).retry(
+                        with: client, on: path, lock: lock.path, holding: plan == nil ? lease : nil
+                    ) { () async throws(ZooKeeperError) in
                         try await readResult()
                     }
                     if case .value(let bytes) = kind, found.record?.kind == .invalidated,

@@ -19,13 +19,13 @@ extension RunOnce {
     public func invalidate() async throws(ZooKeeperError) {
         let run = RandomUUID.next()
         let record = RunOnceRecord(.invalidated, run: run, owner: .current(label: options.label)).data
-        let deadline = ContinuousClock.now + client.configuration.requestTimeout
+        let plan = CallPlan(within: client.configuration.requestTimeout)
         // The first conflict brings the server up to date, so the next two are writes that follow this call. The later
         // of them is an invalidation, or the result of a computation that began after the earlier one.
         var conflicts = 0
         while conflicts < 3 {
             do throws(ZooKeeperError) {
-                return try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
+                return try await plan.repeating(until: plan.deadline?.instant) { () async throws(ZooKeeperError) in
                     let snapshot = try await readResultForWriting()
                     // An earlier attempt wrote this record, but its response was lost.
                     if snapshot.record?.run == run { return }
@@ -41,9 +41,7 @@ extension RunOnce {
                 case .noNode where error.operation == "create": return
                 // Another client changed the znode first, possibly by storing a result, so try again.
                 case .noNode, .nodeExists, .badVersion: conflicts += 1
-                default:
-                    guard error.isRetriable, ContinuousClock.now < deadline else { throw error }
-                    await error.pauseIfBusy()
+                default: throw error
                 }
             }
         }

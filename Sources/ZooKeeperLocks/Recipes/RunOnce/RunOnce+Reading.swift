@@ -2,32 +2,18 @@ import ZooKeeper
 
 /// Reads the stored result and determines its age.
 extension RunOnce {
-    /// Runs `operation`, and retries it while the servers do not respond.
-    func retrying<R>(
-        _ retry: RetryDeadline, _ operation: () async throws(ZooKeeperError) -> R
-    ) async throws(LockError) -> R {
-        try await retry.perform(with: client, on: path, lock: lock.path, operation)
-    }
-
     // MARK: Reading the result
 
-    /// Makes a call's first check. It counts as waiting, because the reads of a stampede would delay every other lock.
-    func checkResult(within timeout: Duration?) async throws -> (RunOnceEvaluator, RunOnceEvaluator.Decision) {
-        let place = try WaitingPlace.take(
-            for: .runOnce, at: lock.path, hasTimeout: timeout != nil, on: client, metrics: lock.queue.metrics)
-        defer { place?.leave() }
-        let retry = RetryDeadline(timeout)
-        return try await client.endingAtShutdownInOutage(on: path) { () async throws(LockError) in
-            let snapshot = try await retrying(retry) { () async throws(ZooKeeperError) in
-                try await readResultForWriting()
-            }
+    /// Makes a call's first check.
+    func checkResult(_ plan: CallPlan) async throws -> (RunOnceEvaluator, RunOnceEvaluator.Decision) {
+        try await CallPlan.endingAtShutdown(of: client, on: path) { () async throws(LockError) in
+            let snapshot = try await plan.retry(with: client, on: path, lock: lock.path, readResultForWriting)
             let evaluator = RunOnceEvaluator(
                 timeToLive: options.timeToLive, baseline: snapshot.zxid,
                 acceptsSuperseded: client.behavior.acceptsSupersededResults)
-            let decision = try await retrying(retry) { () async throws(ZooKeeperError) in
-                try await evaluate(snapshot, evaluator)
+            return try await plan.retry(with: client, on: path, lock: lock.path) { () async throws(ZooKeeperError) in
+                (evaluator, try await evaluate(snapshot, evaluator))
             }
-            return (evaluator, decision)
         }
     }
 
@@ -85,17 +71,10 @@ extension RunOnce {
 
     /// Reads the server time. Retries until the request timeout while the server is busy or not ready.
     private func readClock() async throws(ZooKeeperError) {
-        let limit = ContinuousClock.now + client.configuration.requestTimeout
-        while true {
-            do throws(ZooKeeperError) {
-                return try await calls.clockReads.perform("commit", on: result, with: client) {
-                    () async throws(ZooKeeperError) in
-                    try await client.readServerClock(below: result)
-                }
-            } catch {
-                guard error.code.isBusy, ContinuousClock.now < limit else { throw error }
-                // If the task is cancelled during the pause, the next attempt throws.
-                await error.pauseIfBusy()
+        try await CallPlan(within: client.configuration.requestTimeout).repeating(while: \.code.isBusy) {
+            () async throws(ZooKeeperError) in
+            try await calls.clockReads.perform("commit", on: result, with: client) { () async throws(ZooKeeperError) in
+                try await client.readServerClock(below: result)
             }
         }
     }

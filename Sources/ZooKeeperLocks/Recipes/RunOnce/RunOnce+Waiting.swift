@@ -14,34 +14,29 @@ extension RunOnce {
     }
 
     func waitForResultOrLock(
-        _ call: Call, within timeout: Duration?, file: String, line: Int
+        _ call: Call, _ plan: CallPlan, file: String, line: Int
     ) async throws(LockError) -> WaitOutcome {
         // The lock is requested in a child task, which cannot detect that the caller is the holder.
-        if timeout == nil, !Task.isCancelled {
+        if plan.timeout == nil, !Task.isCancelled {
             try WaitPlan.checkForSelfDeadlock(lock.queue, holding: Nesting(of: client))
         }
         let contention = call.group.contention
         let onPosition: @Sendable (QueuePosition) -> Void = { if $0.ahead > 0 { contention.resolve(()) } }
-        // A call that waits for room in its session has no position.
-        let timer = TimerThread.shared.schedule(at: .now + min(timeout ?? .seconds(2), .seconds(2)) / 2) {
-            contention.resolve(())
-        }
+        // A call has no position while it waits for admission or for its first listing.
+        let delay = min(plan.remainder(on: client) ?? .seconds(2), .seconds(2)) / 2
+        let timer = TimerThread.shared.schedule(at: .now + delay) { contention.resolve(()) }
         defer { TimerThread.shared.cancel(timer) }
         let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {
-                do throws(LockError) {
-                    return .lock(
-                        .success(
-                            try await lock.acquire(
-                                timeout: timeout, onPosition: timeout == .zero ? nil : onPosition, file: file,
-                                line: line)))
-                } catch {
-                    return .lock(.failure(error))
-                }
+                .lock(
+                    await Result { () async throws(LockError) in
+                        try await lock.queue.acquire(
+                            following: plan, onPosition: plan.waits ? onPosition : nil, file: file, line: line)
+                    })
             }
             group.addTask {
                 // A call that gets the lock immediately needs no watch.
-                guard timeout != .zero, await contention.valueUnlessCancelled() != nil else { return .result(nil) }
+                guard plan.waits, await contention.valueUnlessCancelled() != nil else { return .result(nil) }
                 return .result(try? await waitForResult(call))
             }
             var role: Result<WaitOutcome, LockError>?

@@ -112,6 +112,7 @@ public struct RunOnce: Sendable {
         (configuration.recipe, configuration.metricsName) = (.runOnce, options.metricsName)
         configuration.waitsForConfirmedLease = options.waitsForConfirmedLease
         configuration.maximumHold = options.maximumHold
+        configuration.sharesResult = client.behavior.queuesOneWaiterForAResult
         lock = try DistributedLock(path.appending(Self.lockName), client: client, configuration: configuration)
         self.path = path
         self.options = options
@@ -144,7 +145,7 @@ public struct RunOnce: Sendable {
     /// - Throws: Any error thrown by this call's `compute`, ``RunOnceError/failed(_:description:by:)`` if another
     ///   computation failed and shared its failure, or ``RunOnceError/tooLarge(_:length:limit:)`` if the result exceeds
     ///   the size limit. Like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, it can also throw
-    ///   ``LockError/timedOut(_:ahead:holder:)``, ``LockError/cancelled(_:)``, ``LockError/lost(_:_:token:)`` or
+    ///   ``LockError/timedOut(_:ahead:holder:)``, a cancellation error, ``LockError/lost(_:_:token:)`` or
     ///   ``LockError/session(_:)``. A waiter that throws leaves no znode in the queue.
     public func value(
         timeout: Duration? = nil,
@@ -154,33 +155,30 @@ public struct RunOnce: Sendable {
         _ compute: (Lease) async throws -> [UInt8]
     ) async throws -> [UInt8] {
         try await client.behavior.untyped {
-            try await value(
-                within: client.behavior.timeout(timeout), isolation: isolation, file: file, line: line, compute)
+            try await value(CallPlan(timeout, on: client), isolation: isolation, file: file, line: line, compute)
         }
     }
 
     private func value(
-        within timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ plan: CallPlan, isolation: isolated (any Actor)?, file: String, line: Int,
         _ compute: (Lease) async throws -> [UInt8]
     ) async throws -> [UInt8] {
-        if let timeout, timeout < .zero {
-            throw LockError.session(
-                ZooKeeperError(
-                    .invalidArgument, operation: "run once", path: path,
-                    detail: "timeout must not be negative, but is \(timeout); pass zero to avoid waiting"))
-        }
+        try plan.validate("run once", on: path)
+        var plan = plan
+        // The first check counts as waiting too, because the reads of a stampede would delay every other lock.
+        var place = try plan.takePlace(at: lock.path, on: client, metrics: lock.queue.metrics)
+        defer { place?.leave() }
         let begin = ContinuousClock.now
-        let (evaluator, decision) = try await checkResult(within: timeout)
+        let (evaluator, decision) = try await checkResult(plan)
         if let value = try value(of: decision) { return value }
         let call = Call(evaluator: evaluator, group: calls.join(path), start: begin)
         defer { calls.leave(path) }
         while true {
-            switch try await waitForResultOrLock(
-                call, within: timeout?.remaining(since: begin), file: file, line: line)
-            {
+            switch try await waitForResultOrLock(call, plan, file: file, line: line) {
             case .resolved(let decision):
                 if let value = try value(of: decision) { return value }
             case .lockAcquired(let lease):
+                place.take()?.leave()
                 var result: [UInt8]?
                 do {
                     return try await lease.run(

@@ -30,10 +30,7 @@ final class SharedRequests<Value: Sendable>: Sendable {
             let error =
                 reason != .timedOut
                 ? ZooKeeperError(.cancelled, operation: operation, path: path)
-                : client.timeoutError(operation: operation, path: path)
-                    ?? ZooKeeperError(
-                        .requestTimedOut, operation: operation, path: path,
-                        detail: client.explaining("no response in time"))
+                : Timeout(path: path).requestError(operation, of: client)
             wait.finish(.failure(error))
         }
         return try await wait.outcome().get()

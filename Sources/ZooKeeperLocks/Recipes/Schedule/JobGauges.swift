@@ -58,7 +58,7 @@ final class JobGauges: Sendable {
 
     private static func watch(_ node: NodePath, _ client: ZooKeeperClient?) async -> (Stat?, Watch)? {
         guard let client else { return nil }
-        return try? await RetryDeadline.unlimited.perform(with: client, on: node) { () async throws(ZooKeeperError) in
+        return try? await CallPlan.unlimited.retry(with: client, on: node) { () async throws(ZooKeeperError) in
             try await client.existsAndWatch(node)
         }
     }

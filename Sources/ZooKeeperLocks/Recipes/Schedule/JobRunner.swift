@@ -86,17 +86,10 @@ struct JobRunner {
     private func perform<R: Sendable>(_ request: @escaping @Sendable () async throws(ZooKeeperError) -> R) async throws
         -> R
     {
-        let task = Task { [job] in try await RetryDeadline.unlimited.perform(with: job.client, on: job.path, request) }
-        await withTaskCancellationHandler {
-            await ServiceShutdown.observe {
-                _ = await task.result
-            } onShutdown: {
-                task.cancel()
-            }
-        } onCancel: {
-            task.cancel()
+        try await CallPlan.endingAtShutdown(of: job.client, on: job.path, immediately: true) {
+            [job] () async throws(LockError) in
+            try await CallPlan.unlimited.retry(with: job.client, on: job.path, request)
         }
-        return try await task.value
     }
 
     private func read() async throws -> (Stored<JobControlRecord>, Watch?, JobRecord?) {

@@ -109,7 +109,7 @@ public struct ScheduledJob: Sendable {
         // The lock's own limit uses real time, so the runner applies the limit for another clock.
         let configuration = QueueConfiguration(
             label: options.label, acl: options.acl, waitsForConfirmedLease: options.waitsForConfirmedLease,
-            maximumHold: options.clock == nil ? options.maximumHold : nil, recipe: .job)
+            maximumHold: options.clock == nil ? options.maximumHold : nil, isLongRunning: true, recipe: .job)
         lock = try DistributedLock(path, client: client, configuration: configuration)
         ledger = try JobLedger(path, client: client, label: options.label, acl: options.acl)
         (self.schedule, self.options) = (schedule, options)

@@ -43,7 +43,7 @@ public struct DistributedSemaphore: Sendable {
     public let permits: Int
     /// The options that the semaphore was created with.
     public let options: Options
-    private let queue: LockQueue
+    let queue: LockQueue
     /// Set during a rolling update, when the path may still store a different number of permits.
     var transition: PermitTransition?
 
@@ -107,17 +107,17 @@ public struct DistributedSemaphore: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        try await acquire(count, inside: nil, timeout: timeout, onPosition: onPosition, file: file, line: line)
+        try await acquire(
+            count, inside: nil, CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
     }
 
     private func acquire(
-        _ count: Int, inside scope: ReentrantScope?, timeout: Duration?,
+        _ count: Int, inside scope: ReentrantScope?, _ plan: CallPlan,
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
         var queue = try queue(for: count)
-        let timeout = client.behavior.timeout(timeout)
         // A wait with a timeout cannot block indefinitely, so it skips the deadlock check.
-        if timeout == nil,
+        if plan.timeout == nil,
             let held = scope?.heldPermits
                 ?? HeldPermits(of: Nesting(of: client).heldByCurrentTask.leases(on: path))
         {
@@ -126,11 +126,10 @@ public struct DistributedSemaphore: Sendable {
             queue = LockQueue(queue, policy: policy)
         }
         guard let transition else {
-            return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+            return try await queue.acquire(following: plan, onPosition: onPosition, file: file, line: line)
         }
-        try queue.validate(timeout: timeout)
-        return try await transition.acquire(
-            count, queue, timeout: timeout, onPosition: onPosition, file: file, line: line)
+        try plan.validate(on: path)
+        return try await transition.acquire(count, queue, plan, onPosition: onPosition, file: file, line: line)
     }
 
     /// Acquires permits if they are free and no other contender is waiting, and returns `nil` otherwise. See
@@ -204,16 +203,15 @@ public struct DistributedSemaphore: Sendable {
     func joinOrAcquire(
         _ count: Int, timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> LockQueue.BodyLease {
-        let (begin, timeout) = (ContinuousClock.now, client.behavior.timeout(timeout))
+        let plan = CallPlan(timeout, on: client)
         var queue = try queue(for: count)
         // During a rolling update, the path may have fewer permits than this process specifies.
         if let transition, options.isReentrant {
-            let available = try await transition.available(queue, timeout: timeout)
+            let available = try await transition.available(queue, plan)
             queue = LockQueue(queue, policy: .permits(count, of: available))
         }
-        return try await queue.joinOrAcquire(timeout: timeout?.remaining(since: begin), file: file, line: line) {
-            remaining, outer async throws(LockError) in
-            try await acquire(count, inside: outer, timeout: remaining, onPosition: nil, file: file, line: line)
+        return try await queue.joinOrAcquire(plan, file: file, line: line) { outer async throws(LockError) in
+            try await acquire(count, inside: outer, plan, onPosition: nil, file: file, line: line)
         }
     }
 

@@ -38,29 +38,27 @@ final class PermitTransition: Sendable {
 
     /// - Parameter queue: The queue, configured to request `count` permits out of the new total.
     func acquire(
-        _ count: Int, _ queue: LockQueue, timeout: Duration?,
+        _ count: Int, _ queue: LockQueue, _ plan: CallPlan,
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
-        let begin = ContinuousClock.now
-        let retry = RetryDeadline(timeout)
+        var plan = plan
+        let place = try plan.takePlace(for: queue)
+        defer { place?.leave() }
         while true {
             let (stored, known) = state.withLock { ($0.stored, $0.reserve) }
             do throws(LockError) {
                 // The path does not have that many permits yet, and waiting for them would block all later contenders.
                 guard count <= stored else {
-                    throw .permitsDisagree(queue.path, expected: permits, found: try await storedPermits(queue, retry))
+                    throw .permitsDisagree(queue.path, expected: permits, found: try await storedPermits(queue, plan))
                 }
                 var reserve = known
-                if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, retry) }
-                let remaining = timeout?.remaining(since: begin)
+                if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, plan) }
                 var policy = queue.policy
                 policy.permits = stored
                 let lease = try await LockQueue(queue, policy: policy)
-                    .acquire(timeout: remaining, onPosition: onPosition, file: file, line: line)
+                    .acquire(following: plan, onPosition: onPosition, file: file, line: line)
                 if stored <= permits { return lease }
-                if try await isCovered(lease, by: reserve, queue, timeout == nil ? .whileHeld(lease) : retry) {
-                    return lease
-                }
+                if try await isCovered(lease, by: reserve, queue, plan) { return lease }
                 state.withLock { $0.reserve = nil }
                 await lease.release()
             } catch {
@@ -74,12 +72,15 @@ final class PermitTransition: Sendable {
     }
 
     /// Returns how many permits updated clients can currently hold at the same time.
-    func available(_ queue: LockQueue, timeout: Duration?) async throws(LockError) -> Int {
-        min(permits, try await storedPermits(queue, RetryDeadline(timeout)) ?? permits)
+    func available(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) -> Int {
+        var plan = plan
+        let place = try plan.takePlace(for: queue)
+        defer { place?.leave() }
+        return min(permits, try await storedPermits(queue, plan) ?? permits)
     }
 
-    private func storedPermits(_ queue: LockQueue, _ retry: RetryDeadline) async throws(LockError) -> Int? {
-        try await perform(queue, retry) { [self] () async throws(ZooKeeperError) in
+    private func storedPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) -> Int? {
+        try await plan.perform(with: queue.client, on: queue.path) { [self] () async throws(ZooKeeperError) in
             guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
                 return previous
             }
@@ -88,9 +89,10 @@ final class PermitTransition: Sendable {
     }
 
     private func reserveExcess(
-        _ stored: Int, _ queue: LockQueue, _ retry: RetryDeadline
+        _ stored: Int, _ queue: LockQueue, _ plan: CallPlan
     ) async throws(LockError) -> PermitReserve? {
-        let reserve = try await perform(queue, retry) { [self] () async throws(ZooKeeperError) in
+        let reserve = try await plan.perform(with: queue.client, on: queue.path) {
+            [self] () async throws(ZooKeeperError) in
             try await PermitReserve.ensure(
                 stored - permits, of: stored, at: queue.path, acl: queue.configuration.acl, queue.client)
         }
@@ -99,12 +101,13 @@ final class PermitTransition: Sendable {
     }
 
     private func isCovered(
-        _ lease: Lease, by reserve: PermitReserve?, _ queue: LockQueue, _ retry: RetryDeadline
+        _ lease: Lease, by reserve: PermitReserve?, _ queue: LockQueue, _ plan: CallPlan
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
-            let exists = try await perform(queue, retry) {
-                () async throws(ZooKeeperError) in
+            let exists = try await plan.perform(
+                with: queue.client, on: queue.path, holding: plan.timeout == nil ? lease : nil
+            ) { () async throws(ZooKeeperError) in
                 try await reserve.exists(at: queue.path, queue.client)
             }
             return exists && lease.isHeld
@@ -113,15 +116,6 @@ final class PermitTransition: Sendable {
             if case .lost = error { return false }
             await lease.release()
             throw error
-        }
-    }
-
-    private func perform<Value: Sendable>(
-        _ queue: LockQueue, _ retry: RetryDeadline,
-        _ request: @escaping @Sendable () async throws(ZooKeeperError) -> Value
-    ) async throws(LockError) -> Value {
-        try await queue.client.endingAtShutdownInOutage(on: queue.path) { () async throws(LockError) in
-            try await retry.perform(with: queue.client, on: queue.path, request)
         }
     }
 }

@@ -121,7 +121,12 @@ public struct StripedLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        let begin = ContinuousClock.now
+        try await acquire(keys, CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
+    }
+
+    private func acquire(
+        _ keys: [String], _ plan: CallPlan, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
+    ) async throws(LockError) -> Lease {
         while true {
             let layout = current
             let lock: MultiLock
@@ -130,9 +135,9 @@ public struct StripedLock: Sendable {
             } catch {
                 throw .session(error)
             }
-            let remaining = timeout?.remaining(since: begin)
             do throws(LockError) {
-                return try await lock.acquire(timeout: remaining, onPosition: onPosition, file: file, line: line)
+                return try await lock.queue.acquire(
+                    lock.queues, following: plan, onPosition: onPosition, file: file, line: line)
             } catch {
                 guard let transition, case .stripesDisagree(_, _, let found) = error else { throw error }
                 guard transition.update(found, after: layout) else {
@@ -259,16 +264,18 @@ public struct StripedLock: Sendable {
     func joinOrAcquire(
         _ keys: [String], timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> HeldKeys {
-        let begin = ContinuousClock.now
+        let plan = CallPlan(timeout, on: client)
         let enclosing = HeldKeys.enclosing(at: path, on: client)
         // The layout cannot change while a stripe is held.
         if let held = enclosing.last { _ = transition?.update(held.layout, after: current) }
+        // Joining needs no round trip, so even a very short timeout applies.
         if timeout.map({ $0 > .zero }) ?? true, let outer = HeldKeys.joinable(for: keys, among: enclosing),
-            outer.layout == current, let joined = try await outer.join(keys, timeout: timeout, file: file, line: line)
+            outer.layout == current,
+            let joined = try await outer.join(keys, CallPlan(within: timeout), file: file, line: line)
         {
             return joined
         }
-        let lease = try await acquire(keys, timeout: timeout?.remaining(since: begin), file: file, line: line)
+        let lease = try await acquire(keys, plan, onPosition: nil, file: file, line: line)
         return HeldKeys(keys, at: path, layout: current, lease: lease)
     }
 }

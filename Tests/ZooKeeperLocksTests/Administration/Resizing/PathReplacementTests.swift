@@ -18,7 +18,7 @@ import ZooKeeperTestKit
                 let otherLease = try await other.semaphore("/s", permits: 2).acquire()
                 let replacement = PathReplacement(
                     path: semaphore.path, client: client, data: ParentData.semaphore(3), lease: lease)
-                let error = await #expect(throws: LockError.self) { try await replacement.run(by: nil) }
+                let error = await #expect(throws: LockError.self) { try await replacement.run(.unlimited) }
                 #expect(error == .lost(semaphore.path, .nodeDeleted, token: lease.fencingToken))
                 try await otherLease.proveHeld()
                 await otherLease.release()
@@ -90,13 +90,13 @@ import ZooKeeperTestKit
             try await client.semaphore("/s", permits: 1, replacing: 3).withPermits { _ in }
             let lease = try await LockQueue(
                 old.path, client: client, configuration: .init(), policy: .allPermits(of: 3), operation: "semaphore"
-            ).acquire(timeout: nil, onPosition: nil, file: #fileID, line: #line)
+            ).acquire(following: .unlimited, file: #fileID, line: #line)
             let replacement = PathReplacement(
                 path: old.path, client: client, data: ParentData.semaphore(3), lease: lease)
             // Expiring the session ends the lease before anything has been written.
             try await ensemble.expireSession(of: client)
             let loss = ZooKeeperError(.connectionLost, operation: "commit", path: old.path)
-            #expect(try await !replacement.isDone(after: loss, by: nil))
+            #expect(try await !replacement.isDone(after: loss, .unlimited))
             await lease.release()
             try await client.changePermits(of: "/s", to: 3)
             try await old.withPermits(3, timeout: .seconds(20)) { _ in }

@@ -97,7 +97,9 @@ import _ZooKeeperMutex
                 }
                 #expect(count == 1)
                 #expect(try await client.election("/leader").withLeadership { _ in true })
-                #expect(try WaitingPlace.take(for: .job, at: .root, depth: 0, hasTimeout: true, on: client) == nil)
+                #expect(
+                    try WaitingPlace.take(at: .root, depth: 0, hasTimeout: true, isLongRunning: true, on: client) == nil
+                )
                 #expect(!WaitingPlace.areScarce(on: client))
             }
         }
@@ -151,7 +153,7 @@ import _ZooKeeperMutex
             let admission = try #require(client.currentSession).services.admission
             try await waitUntil { !client.hasContenders && admission.state.withLock { $0.queue.calls.count } == 0 }
             let places = try (0..<400).map {
-                try WaitingPlace.take(for: .lock, at: NodePath("/\($0)"), depth: 0, hasTimeout: true, on: client)
+                try WaitingPlace.take(at: NodePath("/\($0)"), depth: 0, hasTimeout: true, on: client)
             }
             for place in places { place?.leave() }
             for key in ["0", "1"] { try await strict.withLock(key) { _ in try await turns.withLock(key) { _ in } } }
@@ -169,7 +171,7 @@ import _ZooKeeperMutex
                 if request.deletes(node) { deletes.append(true) }
                 return .forward
             }
-            let ticket = LockTicket(lock.queue, try WaitPlan(lock.queue, timeout: nil), onPosition: nil)
+            let ticket = LockTicket(lock.queue, try WaitPlan(lock.queue, .unlimited), onPosition: nil)
             ticket.end()
             ticket.requestAdmission()
             try await client.checkReadiness(timeout: long)
@@ -292,7 +294,7 @@ import _ZooKeeperMutex
 
     @Test func fullClientThatShutsDownReportsTheShutdown() async throws {
         try await InterceptedEnsemble().with(configuration(limit: 1)) { client, _ in
-            let place = try WaitingPlace.take(for: .lock, at: .root, depth: 0, hasTimeout: true, on: client)
+            let place = try WaitingPlace.take(at: .root, depth: 0, hasTimeout: true, on: client)
             defer { place?.leave() }
             await client.shutDown()
             let error = await #expect(throws: LockError.self) { try await client.lock("/lock").acquire() }

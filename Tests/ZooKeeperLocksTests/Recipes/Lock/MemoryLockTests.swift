@@ -62,7 +62,7 @@ import _ZooKeeperMutex
                     operation: "semaphore"
                 )
                 let hasFinished = Promise<Void>()
-                let ticket = LockTicket(queue, try WaitPlan(queue, timeout: nil), onPosition: nil)
+                let ticket = LockTicket(queue, try WaitPlan(queue, .unlimited), onPosition: nil)
                 let contender = ticket.sharedContender { if case .waitFinished = $0 { hasFinished.resolve(()) } }
                 let driver = try #require(contender.driver as? QueueDriver)
                 ticket.requestAdmission()

@@ -19,9 +19,7 @@ final class SessionServices: Sendable {
     let deferredWork = DeferredWork()
     let leftovers = LeftoverNodesDriver()
     let renewals = PathRenewalDriver()
-    let busyQueues = Locked(RecentEvents<BusyQueue>())
-    /// The names of contenders that are known not to take turns.
-    let strictHolders = Locked(RecentEvents<String>())
+    let availability = Locked(AvailabilityCheck.History())
     /// The path hashes of semaphores whose ACLs have kept this session from touching another client's znode.
     let deniedTouches = Locked(RecentEvents<Int>())
     /// Each session has its own seed, so that copies of one process image do not produce the same names.

@@ -48,11 +48,11 @@ extension ProcessTurns {
     ///   - share: The requested lock's reference to the shared turns.
     ///   - lockQueue: That lock's queue, which can have its own ``DistributedLock/Options/maximumHold``.
     @inline(never) func acquire(
-        _ share: Share, _ lockQueue: LockQueue, timeout: Duration?,
+        _ share: Share, _ lockQueue: LockQueue, following call: CallPlan,
         onPosition: (@Sendable (QueuePosition) -> Void)?,
         file: String, line: Int
     ) async throws(LockError) -> Lease {
-        try lockQueue.validate(timeout: timeout)
+        try call.validate(on: lockQueue.path)
         if Task.isCancelled { throw .cancelled(lockQueue.path) }
         let observed = ObservedWait.start(lockQueue)
         if let turn = takeTurn() {
@@ -63,24 +63,24 @@ extension ProcessTurns {
             return lease
         }
         do throws(LockError) {
-            let lease = try await wait(share, lockQueue, timeout, onPosition, file, line)
+            let lease = try await wait(share, lockQueue, call, onPosition, file, line)
             // The first turn on a znode waits for the server even if the lock is free.
             observed?.ended(with: lease, isHandover: lease.fencingToken.turn != 1 || lease.contender.driver.hasWaited)
             return lease
         } catch {
-            observed?.ended(with: error, timeout: timeout)
+            observed?.ended(with: error, timeout: call.timeout)
             throw error
         }
     }
 
     private func wait(
-        _ share: Share, _ lockQueue: LockQueue, _ timeout: Duration?,
+        _ share: Share, _ lockQueue: LockQueue, _ call: CallPlan,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
     ) async throws(LockError) -> Lease {
-        var plan = try WaitPlan(lockQueue, timeout: timeout)
+        var plan = try WaitPlan(lockQueue, call)
         defer { plan.end() }
         do throws(LockError) {
-            try plan.begin(in: lockQueue)
+            try plan.begin(call, in: lockQueue)
             let (wait, ahead) = try startWait(share, lockQueue, following: plan, onPosition)
             switch await wait.outcome(endsWithService: plan.endsWithService) {
             case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)

@@ -118,9 +118,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
         var demand = AdmissionDemand(
             kind: lockQueue.policy.isExclusive ? .exclusive : .shared, path: lockQueue.path,
             parentHash: lockQueue.parentHash, waits: !plan.onlyIfAvailable,
-            goesFirst: lockQueue.configuration.recipe.isLongRunning,
+            goesFirst: lockQueue.configuration.isLongRunning,
             avoidsLongQueue: plan.limit != nil && client.behavior.avoidsLongQueues && lockQueue.policy.claim != .read,
-            sharesResult: lockQueue.configuration.recipe == .runOnce && client.behavior.queuesOneWaiterForAResult,
+            sharesResult: lockQueue.configuration.sharesResult,
             bytes: 0, timeout: plan.limit, caller: plan.caller)
         let (count, nameLength) = (queues?.paths.count ?? 1, ContenderName.maximumLength(for: lockQueue.policy.claim))
         for queue in 0..<count {

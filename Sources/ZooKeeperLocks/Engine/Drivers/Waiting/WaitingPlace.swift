@@ -40,8 +40,8 @@ final class WaitingPlace: Sendable {
     ///
     /// - Parameter paths: All paths of a multi-lock request, of which `path` is the first.
     @inline(never) static func take(
-        for recipe: RecipeKind, at path: NodePath, of paths: [NodePath]? = nil, depth: Int, hasTimeout: Bool,
-        on client: ZooKeeperClient
+        at path: NodePath, of paths: [NodePath]? = nil, depth: Int, hasTimeout: Bool, isReader: Bool = false,
+        isLongRunning: Bool = false, operation: String = "acquire", on client: ZooKeeperClient
     ) throws(LockError) -> WaitingPlace? {
         guard let places = places(of: client, hasTimeout: hasTimeout) else { return nil }
         var locks = InlineBag<Int>()
@@ -49,10 +49,10 @@ final class WaitingPlace: Sendable {
             for path in paths { locks.add(path.hashValue) }
         } else {
             // Readers count as another lock, because a crowd of them would otherwise get every writer rejected.
-            locks.add(recipe == .readLock ? ~path.hashValue : path.hashValue)
+            locks.add(isReader ? ~path.hashValue : path.hashValue)
         }
         var (path, detail) = (path, places.clientIsFull)
-        switch places.limit.withLock({ $0.enter(locks, depth: depth, isLongRunning: recipe.isLongRunning) }) {
+        switch places.limit.withLock({ $0.enter(locks, depth: depth, isLongRunning: isLongRunning) }) {
         case .accepted: return WaitingPlace(places, locks)
         case .exempt: return nil
         case .clientIsFull: places.lastFull.withLock { $0 = .now }
@@ -60,27 +60,10 @@ final class WaitingPlace: Sendable {
         }
         // A worker that is being stopped must get the same error as without the limit.
         if Task.isCancelled { throw .cancelled(path) }
-        let operation = recipe == .batchClaim ? "batch claim" : "acquire"
-        if client.isShuttingDown || ServiceShutdown.hasBegun {
-            throw .session(RequestFailure.shuttingDown.error(operation: operation, path: path))
-        }
+        if client.isShuttingDown || ServiceShutdown.hasBegun { throw .shuttingDown(path, operation: operation) }
         var error = ZooKeeperError(.tooManyWaitingCalls, operation: operation, path: path, detail: detail)
         if client.hasRecentOutage { (error.diagnosis, error.detail) = (.outage, Timeout.outageLimitDetail) }
         throw .session(error)
-    }
-
-    /// Takes a place for requests that are sent without a queue, and so have no ``ObservedWait`` to count a rejection.
-    static func take(
-        for recipe: RecipeKind, at path: NodePath, hasTimeout: Bool, on client: ZooKeeperClient, metrics: LockMetrics?
-    ) throws(LockError) -> WaitingPlace? {
-        do {
-            return try take(for: recipe, at: path, depth: Nesting(of: client).depth, hasTimeout: hasTimeout, on: client)
-        } catch {
-            if case .session(let cause) = error, cause.code == .tooManyWaitingCalls {
-                ObservedWait.recordRejection(in: metrics)
-            }
-            throw error
-        }
     }
 
     func leave() { places.limit.withLock { $0.leave(locks) } }

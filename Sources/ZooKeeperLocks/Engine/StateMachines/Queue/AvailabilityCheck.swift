@@ -1,57 +1,101 @@
 import ZooKeeper
 
-/// Combines the responses from which a call that does not wait decides whether to enter its queues.
+/// Keeps calls that do not wait out of a busy queue. It is a pure value, with no clock or I/O.
+///
+/// The znode of such a call stays in the queue for one round trip, and makes the next call fail too. With more than one
+/// call per round trip, the lock would never be granted again. After a failure, the session's calls therefore read the
+/// queue before they enter it, until one of them gets the lock or none has failed for a session timeout. After an error,
+/// the usual entry retries or reports the cause.
 struct AvailabilityCheck: Sendable {
-    enum Finding: Hashable, Sendable {
-        case nothing
-        case busy(queue: Int, QueueView.Ahead)
-        /// The listings may be stale, or an entry would fail for another reason than a busy queue.
-        case inconclusive
-    }
-
-    private var pendingCount: Int
-    private var result = Finding.nothing
-
-    init(pendingCount: Int) { self.pendingCount = pendingCount }
-
-    /// Returns the write that precedes the listings. It always fails, because it repeats its first create.
-    ///
-    /// A lagging server could still list a holder whose release has been confirmed. It has caught up once it responds to
-    /// a write, whereas even a deposed leader responds to `sync`. The creates show whether the client may enter at all.
-    static func barrier(for paths: [NodePath], acl: [ACL]) -> Request {
-        .commit(
-            (paths + paths.prefix(1)).map {
-                .create($0.appending(unchecked: "_t_"), data: [], mode: .ephemeral, acl: acl)
-            })
-    }
-
-    static func finding(ofBarrier result: RequestResult) -> Finding {
-        guard case .failure(let failure) = result, [.nodeExists, .noNode].contains(failure.code) else {
-            return .inconclusive
+    /// What a session's recent calls have found.
+    struct History: Sendable {
+        /// A queue that was busy may still be free for a call with another claim.
+        struct Queue: Hashable, Sendable {
+            var pathHash: Int
+            var claim: Claim
         }
-        return .nothing
+
+        var busyQueues = RecentEvents<Queue>()
+        /// The names of contenders that are known not to take turns.
+        fileprivate var strictHolders = RecentEvents<String>()
     }
 
-    /// Returns whether the queue's only contender could be one that takes turns, which only its record shows.
-    static func needsRecord(at position: QueueView.Ahead) -> Bool {
-        position.count == 1 && ContenderName(position.head)?.claim == .exclusive
+    enum Query: Hashable, Sendable {
+        case barrier
+        /// Reads the number of permits or stripes.
+        case settings(NodePath)
+        /// Pass the response to ``AvailabilityCheck/handle(_:ofQueue:_:at:)``.
+        case list(queue: Int)
+        /// Reads the record of a queue's only contender.
+        case record(queue: Int, QueueView.Ahead)
     }
 
-    /// Interprets the read of that record. A process that takes turns can keep an idle lock until a contender joins.
-    static func mayBeIdle(_ read: RequestResult) -> Bool {
-        guard case .success(.data(let data, _)) = read else { return true }
-        return Owner(data)?.takesTurns == true
+    enum Action: Hashable, Sendable {
+        case send(Query)
+        case enter
+        case reject(queue: Int, QueueView.Ahead)
     }
 
-    /// Returns the result once all findings have arrived, in any order. It specifies the first busy queue.
-    mutating func record(_ finding: Finding) -> Finding? {
-        switch (result, finding) {
-        case (.nothing, _), (_, .inconclusive): result = finding
-        case (.busy(let known, _), .busy(let queue, _)) where queue < known: result = finding
-        default: break
+    let paths: [NodePath]
+    let policy: QueuePolicy
+    let acl: [ACL]
+    let stripes: (path: NodePath, layout: StripeLayout)?
+    private(set) var responseCount = 0
+    /// Set if the listings may be stale, or an entry would fail for another reason than a busy queue.
+    private(set) var isInconclusive = false
+    private(set) var firstBusy: (queue: Int, position: QueueView.Ahead)?
+
+    private var settingsPath: NodePath? { stripes?.path ?? (policy.isSemaphore ? paths[0] : nil) }
+
+    /// The queries to send first, in this order and without waiting in between.
+    var queries: [Query] { [.barrier] + (settingsPath.map { [.settings($0)] } ?? []) + paths.indices.map(Query.list) }
+
+    /// A lagging server could still list a holder whose release has been confirmed, but has caught up once it responds to
+    /// the barrier. That write shows whether the client may enter at all, and always fails because it repeats a create.
+    func request(for query: Query) -> Request {
+        switch query {
+        case .barrier:
+            .commit(
+                (paths + paths.prefix(1)).map {
+                    .create($0.appending(unchecked: "_t_"), data: [], mode: .ephemeral, acl: acl)
+                })
+        case .settings(let path): .get(path, watch: nil)
+        case .list(let queue): .children(paths[queue], watch: nil)
+        case .record(let queue, let position): .get(paths[queue].appending(unchecked: position.head), watch: nil)
         }
-        pendingCount -= 1
-        return pendingCount == 0 ? result : nil
+    }
+
+    mutating func handle(_ listing: QueueListing?, ofQueue queue: Int, _ history: History, at now: Uptime) -> Action? {
+        guard let position = listing?.positionIfBusy(for: policy) else { return complete() }
+        let mayTakeTurns =
+            position.count == 1 && listing?.contenders.first?.claim == .exclusive
+            && !history.strictHolders.contains(position.head, at: now)
+        return mayTakeTurns ? .send(.record(queue: queue, position)) : complete(busy: (queue, position))
+    }
+
+    mutating func handle(_ result: RequestResult, of query: Query, _ history: inout History, until expiry: Uptime)
+        -> Action?
+    {
+        switch (query, result) {
+        case (.barrier, .failure(let failure)) where [.nodeExists, .noNode].contains(failure.code): break
+        case (.settings, .success(.data(let data, _)))
+        where stripes.map { $0.layout == StripeLayout(data) } ?? (ParentData(data).permits == policy.permits): break
+        case (.barrier, _), (.settings, _): isInconclusive = true
+        // A process that takes turns can keep an idle lock until a contender joins.
+        case (.record(let queue, let position), .success(.data(let data, _))) where Owner(data)?.takesTurns != true:
+            history.strictHolders.insert(position.head, until: expiry)
+            return complete(busy: (queue, position))
+        case (.record, _), (.list, _): break
+        }
+        return complete()
+    }
+
+    /// Returns the decision once all responses have arrived, in any order.
+    private mutating func complete(busy: (queue: Int, position: QueueView.Ahead)? = nil) -> Action? {
+        if let busy, busy.queue < firstBusy?.queue ?? .max { firstBusy = busy }
+        responseCount += 1
+        guard responseCount == paths.count + (settingsPath == nil ? 1 : 2) else { return nil }
+        return firstBusy.flatMap { isInconclusive ? nil : .reject(queue: $0.queue, $0.position) } ?? .enter
     }
 }
 

@@ -34,7 +34,7 @@ package struct JobLedger: Sendable {
 
     /// Reads the job's state for ``begin(_:request:timetable:in:at:checksClock:holding:)``.
     func read(holding lease: Lease) async throws(LockError) -> JobState {
-        try await RetryDeadline.whileHeld(lease).perform(with: client, on: path) { () async throws(ZooKeeperError) in
+        try await lease.perform(on: path) { () async throws(ZooKeeperError) in
             try await store.readState()
         }
     }
@@ -49,15 +49,14 @@ package struct JobLedger: Sendable {
         _ period: JobPeriod, request: JobRequest? = nil, timetable: JobTimetable? = nil, in state: JobState,
         at now: Int64, checksClock: Bool, holding lease: Lease
     ) async throws -> Attempt? {
-        let retry = RetryDeadline.whileHeld(lease)
         var old = state
-        try await retry.perform(with: client, on: path) { () async throws(ZooKeeperError) in
+        try await lease.perform(on: path) { () async throws(ZooKeeperError) in
             try await createIfMissing(&old.record)
             try await createIfMissing(&old.history)
             try await createIfMissing(&old.control)
         }
         if checksClock {
-            let time = try await retry.perform(with: client, on: path) { () async throws(ZooKeeperError) in
+            let time = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
                 try await readLeaderTime(rewriting: &old.record, holding: lease)
             }
             guard let time else { return nil }
@@ -75,7 +74,7 @@ package struct JobLedger: Sendable {
         store.add(&new.history, replacing: old.history, to: &transaction)
         store.add(&new.record, replacing: old.record, to: &transaction)
         store.add(&new.control, replacing: old.control, to: &transaction)
-        let isWritten = try await retry.perform(with: client, on: path) { () async throws(ZooKeeperError) in
+        let isWritten = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
             try await commit(transaction, writing: new.history, holding: lease)
         }
         return isWritten ? Attempt(record: record, state: new) : nil
@@ -98,7 +97,7 @@ package struct JobLedger: Sendable {
         holding lease: Lease
     ) async throws(LockError) {
         let duration = duration ?? .now - attempt.start
-        let deadline = ContinuousClock.now + (lease.contender.session?.timeout ?? .zero) * 2
+        let plan = CallPlan(within: (lease.contender.session?.timeout ?? .zero) * 2)
         let outcome = Promise<LockError?>()
         let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { outcome.resolve(nil) }
         defer { enclosingLoss?.end() }
@@ -107,7 +106,7 @@ package struct JobLedger: Sendable {
             var writeError: LockError?
             do throws(LockError) {
                 var state = attempt.state
-                let isWritten = try await RetryDeadline.until(deadline).perform(with: client, on: path) {
+                let isWritten = try await plan.retry(with: client, on: path) {
                     () async throws(ZooKeeperError) in
                     try await updateLatestAttempt(in: &state, holding: lease) {
                         $0.finished(after: duration, failure: failure, isCancelled: isCancelled)

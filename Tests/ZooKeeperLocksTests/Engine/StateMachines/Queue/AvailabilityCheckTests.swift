@@ -4,20 +4,21 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 
 @Suite struct AvailabilityCheckTests {
-    private func results(_ findings: [AvailabilityCheck.Finding]) -> [AvailabilityCheck.Finding?] {
-        var check = AvailabilityCheck(pendingCount: findings.count)
-        return findings.map { check.record($0) }
-    }
+    private let busy: QueueListing = [Harness.other(1), Harness.other(2)]
 
-    private func busy(_ queue: Int) -> AvailabilityCheck.Finding { .busy(queue: queue, .init(count: 1, head: "")) }
-
-    @Test func firstBusyQueueIsReportedOnceAllResponsesHaveArrived() {
-        #expect(results([busy(1), busy(0), busy(2), .nothing]) == [nil, nil, nil, busy(0)])
-    }
-
-    @Test func busyListingDoesNotCountIfItMayBeStale() {
-        #expect(results([.inconclusive, busy(0)]) == [nil, .inconclusive])
-        #expect(results([busy(0), .inconclusive]) == [nil, .inconclusive])
+    @Test(arguments: [ZooKeeperError.Code.nodeExists, .connectionLost], 0..<4)
+    func firstBusyQueueIsReportedAfterAllResponsesUnlessItMayBeStale(code: ZooKeeperError.Code, barrierIndex: Int)
+        throws
+    {
+        var check = AvailabilityCheck(paths: [.root, .root, .root], policy: .exclusive, acl: [], stripes: nil)
+        var (history, queues) = (AvailabilityCheck.History(), [1, 0, 2])
+        let actions = (0..<4).map {
+            $0 == barrierIndex
+                ? check.handle(.failure(RequestFailure(code)), of: .barrier, &history, until: .now)
+                : check.handle(busy, ofQueue: queues.removeFirst(), history, at: .now)
+        }
+        let position = try #require(busy.end)
+        #expect(actions == [nil, nil, nil, code == .nodeExists ? .reject(queue: 0, position) : .enter])
     }
 
     @Test func busyQueuesExpireAndTheOldestAreForgottenFirst() {

@@ -1,0 +1,129 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// The steps of a call outside a queue. Each recipe handles its own conflicts and unknown outcomes.
+extension CallPlan {
+    /// Repeats `request` until the servers respond, the deadline passes, `lease` ends, or a shutdown finds them silent.
+    func perform<Value: Sendable>(
+        with client: ZooKeeperClient, on path: NodePath, holding lease: Lease? = nil,
+        _ request: @escaping @Sendable () async throws(ZooKeeperError) -> Value
+    ) async throws(LockError) -> Value {
+        try await Self.endingAtShutdown(of: client, on: path) { () async throws(LockError) in
+            try await retry(with: client, on: path, holding: lease, request)
+        }
+    }
+
+    /// Does the same, but a shutdown does not interrupt a request in flight.
+    ///
+    /// - Parameter lock: The path of the lock that the caller is waiting for, or `nil` to use `path`.
+    func retry<Value>(
+        with client: ZooKeeperClient, on path: NodePath, lock: NodePath? = nil, holding lease: Lease? = nil,
+        _ request: () async throws(ZooKeeperError) -> Value
+    ) async throws(LockError) -> Value {
+        let limit = waits ? deadline?.instant : client.behavior.responseDeadline
+        // Servers that reject every request still count as responding.
+        var mustStop: Bool {
+            lease == nil && ServiceShutdown.hasBegun && !ShutdownExemption(for: [lock ?? path], on: nil).fromService
+        }
+        try lease?.checkHeld()
+        do throws(ZooKeeperError) {
+            return try await repeating(until: limit, while: { _ in !mustStop && lease?.isHeld != false }, request)
+        } catch {
+            if error.code == .cancelled { throw .cancelled(path) }
+            guard error.isRetriable, waits else { throw .session(error) }
+            try lease?.checkHeld()
+            throw mustStop ? .shuttingDown(path) : Timeout(path: lock ?? path).error(after: error, at: path, of: client)
+        }
+    }
+
+    /// Repeats `request` after a temporary error that meets `condition`, and throws the last error at the deadline.
+    ///
+    /// - Parameter limit: When a request in flight fails. Without it, each has the whole request timeout.
+    func repeating<Value>(
+        until limit: ContinuousClock.Instant? = nil, while condition: (ZooKeeperError) -> Bool = { _ in true },
+        _ request: () async throws(ZooKeeperError) -> Value
+    ) async throws(ZooKeeperError) -> Value {
+        while true {
+            do throws(ZooKeeperError) {
+                return try await ZooKeeperClient.withDeadline(limit, request)
+            } catch {
+                guard error.isRetriable, !hasExpired, condition(error) else { throw error }
+                await error.pauseIfBusy()
+                guard condition(error) else { throw error }
+            }
+        }
+    }
+
+    /// Runs `requests`. A graceful shutdown lets them finish while the servers respond, and otherwise ends the call like a
+    /// wait in a queue.
+    ///
+    /// - Parameter immediately: Whether any shutdown ends the call, even if the servers respond or the caller is a holder.
+    static func endingAtShutdown<Value: Sendable>(
+        of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", immediately: Bool = false,
+        _ requests: @escaping @Sendable () async throws(LockError) -> Value
+    ) async throws(LockError) -> Value {
+        let exemption = immediately ? .none : ShutdownExemption(for: [path], on: client)
+        if exemption.fromService, exemption.fromClient { return try await requests() }
+        let (wakeUp, hasEnded) = (Promise<Void>(), Promise<Void>())
+        // A task retains its own result for a moment, which would delay the release of a batch that the caller drops.
+        let outcome = Locked<Result<Value, LockError>?>(nil)
+        let perform: @Sendable () async -> Void = {
+            let result = await Result(awaiting: requests)
+            outcome.withLock { $0 = result }
+            hasEnded.resolve(())
+            wakeUp.resolve(())
+        }
+        await withDiscardingTaskGroup { group in
+            group.addTask { await perform() }
+            // Without a session, nothing reports the client's shutdown.
+            if let session = client.currentSession { await client.sleep(until: wakeUp, in: session) }
+            guard hasEnded.current == nil else { return }
+            group.addTask {
+                // No event reports a silence. A wait in a queue gives the servers the same time.
+                var pause = immediately ? Duration.zero : .milliseconds(100)
+                while (try? await Task.sleep(for: exchange(&pause, with: .milliseconds(100)))) != nil {
+                    let isSilent = client.state != .connected || client.silence >= Contender.cleanupTimeout
+                    if exemption.endsWait(on: client), immediately || isSilent { hasEnded.resolve(()) }
+                }
+            }
+            await hasEnded.value()
+            group.cancelAll()
+        }
+        let result = outcome.withLock { $0.take() } ?? .failure(.cancelled(path))
+        guard case .failure(let error) = result, error.category == .cancelled, !Task.isCancelled else {
+            return try result.get()
+        }
+        var failure = RequestFailure.shuttingDown
+        if case .session(let cause) = error { failure.outcomeIsUnknown = cause.outcomeIsUnknown }
+        throw .session(failure.error(operation: operation, path: path))
+    }
+}
+
+extension Lease {
+    /// Repeats `request` until the servers respond or the lease ends.
+    func perform<Value>(on path: NodePath, _ request: () async throws(ZooKeeperError) -> Value) async throws(LockError)
+        -> Value
+    {
+        try await CallPlan.unlimited.retry(with: client, on: path, holding: self, request)
+    }
+}
+
+extension LockError {
+    static func shuttingDown(_ path: NodePath?, operation: String = "acquire") -> LockError {
+        .session(RequestFailure.shuttingDown.error(operation: operation, path: path))
+    }
+}
+
+extension ZooKeeperClient {
+    /// Waits for `wakeUp`, but returns earlier if the task is cancelled, the client or the task's service begins to
+    /// shut down, or the session ends.
+    func sleep(until wakeUp: Promise<Void>, in session: Session? = nil) async {
+        let stopObserving = onShutdownOrSessionEnd(of: session) { wakeUp.resolve(()) }
+        defer { stopObserving() }
+        await ServiceShutdown.observe {
+            _ = await wakeUp.valueUnlessCancelled()
+        } onShutdown: {
+            wakeUp.resolve(())
+        }
+    }
+}

@@ -1,0 +1,64 @@
+import ZooKeeper
+
+/// What applies to every step of one call. A public method creates the plan, and passes it on instead of its timeout.
+///
+/// A step in a queue adds a ``WaitPlan``. Other steps use the methods in `CallPlan+Requests.swift`.
+struct CallPlan: Sendable {
+    /// The time for the whole call; `nil` for no limit, and zero if the call does not wait for other contenders.
+    let timeout: Duration?
+    /// Whether the call counts as waiting between its steps too; see ``takePlace(at:on:metrics:operation:)``.
+    private(set) var hasPlace = false
+    let deadline: Uptime?
+
+    static var unlimited: CallPlan { CallPlan(within: nil) }
+
+    /// Creates the plan for a caller's timeout.
+    init(_ timeout: Duration?, on client: ZooKeeperClient) { self.init(within: client.behavior.timeout(timeout)) }
+
+    /// Creates the plan for a limit of the library's own.
+    init(within limit: Duration?) { (timeout, deadline) = (limit, limit.map { .now + $0.bounded }) }
+
+    var waits: Bool { timeout != .zero }
+    var hasExpired: Bool { deadline.map { $0 <= .now } ?? false }
+
+    /// Returns the timeout for a step that starts now. It is zero if only a last try remains.
+    func remainder(on client: ZooKeeperClient) -> Duration? {
+        guard let timeout, timeout > .zero, let left = deadline.map({ $0 - .now }),
+            timeout.bounded - left > .milliseconds(1)
+        else { return timeout }
+        return client.behavior.timeout(max(left, .milliseconds(1)))
+    }
+
+    func validate(_ operation: String = "acquire", on path: NodePath) throws(LockError) {
+        guard let timeout, timeout < .zero else { return }
+        throw .session(
+            ZooKeeperError(
+                .invalidArgument, operation: operation, path: path,
+                detail: "the timeout must not be negative, but is \(timeout); use zero to try once"))
+    }
+
+    /// Counts a call with several steps as waiting, until it leaves the returned place.
+    mutating func takePlace(
+        at path: NodePath, on client: ZooKeeperClient, metrics: LockMetrics?, operation: String = "acquire"
+    ) throws(LockError) -> WaitingPlace? {
+        guard !exchange(&hasPlace, with: true) else { return nil }
+        do {
+            return try .take(
+                at: path, depth: Nesting(of: client).depth, hasTimeout: timeout != nil, operation: operation, on: client
+            )
+        } catch {
+            if ObservedWait.Outcome(error) == .rejected { ObservedWait.recordRejection(in: metrics) }
+            throw error
+        }
+    }
+
+    /// Does the same, and reports a failure to metrics and tracing as a wait in `queue`.
+    mutating func takePlace(for queue: LockQueue) throws(LockError) -> WaitingPlace? {
+        do {
+            return try takePlace(at: queue.path, on: queue.client, metrics: nil)
+        } catch {
+            ObservedWait.start(queue)?.ended(with: error, timeout: timeout)
+            throw error
+        }
+    }
+}

@@ -1,0 +1,234 @@
+#if ServiceLifecycleSupport
+import ServiceLifecycleTestKit
+import TestSupport
+import Testing
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// How a call ends, for every recipe and behaviour version. A changed cell is a change of released behaviour.
+///
+/// No request or session times out here, so a call that misses its timeout, a cancellation or a shutdown `hangs`.
+@Suite(.lightweight, .toleratesSchedulingDelay(upTo: .milliseconds(200))) struct CallOutcomeTests {
+    enum Obstacle: CaseIterable { case holder, outage }
+    enum Ending: CaseIterable { case timeout, waitingLimit, cancellation, serviceShutdown, clientShutdown }
+
+    /// Each row has the recipes, and their results from `.v1` on. `*` stands for the recipes that have no row of their own.
+    private static func table(_ obstacle: Obstacle, _ ending: Ending) -> [String] {
+        switch (obstacle, ending) {
+        case (.holder, .cancellation):
+            [
+                "*: cancelled (cancelled) | CancellationError | CancellationError",
+                "job, batch: returns | returns | returns",
+                "lease, changePermits, changeStripes: cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled)",
+            ]
+        case (.holder, .clientShutdown):
+            [
+                "*: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+                "job, batch: returns | returns | returns",
+            ]
+        case (.holder, .serviceShutdown):
+            [
+                "*: closed (shuttingDown) | CancellationError | CancellationError",
+                "job, batch: returns | returns | returns",
+                "lease, changePermits, changeStripes: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+            ]
+        case (.holder, .timeout):
+            ["*: timedOut (busy) | timedOut (busy) | timedOut (busy)", "optional, batch: returns | returns | returns"]
+        case (.holder, .waitingLimit):
+            [
+                "*: tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded)",
+                "election: timedOut (busy) | timedOut (busy) | timedOut (busy)",
+            ]
+        case (.outage, .cancellation):
+            [
+                "*: cancelled (cancelled) | CancellationError | CancellationError", "job: returns | returns | returns",
+                "lease, changePermits, changeStripes: cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled)",
+            ]
+        case (.outage, .clientShutdown):
+            [
+                "*: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+                "job: returns | returns | returns",
+            ]
+        case (.outage, .serviceShutdown):
+            [
+                "*: closed (shuttingDown) | CancellationError | CancellationError", "job: returns | returns | returns",
+                "lease, changePermits, changeStripes: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+            ]
+        case (.outage, .timeout):
+            [
+                "*: timedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+                "batch: requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+                "optional: returns | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+            ]
+        case (.outage, .waitingLimit):
+            [
+                "*: tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded)",
+                "election: timedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+            ]
+        }
+    }
+
+    @Test(arguments: Obstacle.allCases, Ending.allCases)
+    func everyRecipeEndsAsReleased(obstacle: Obstacle, ending: Ending) async throws {
+        // A job has no timeout.
+        let recipes = CalledRecipe.allCases.filter { $0 != .job || ending != .timeout && ending != .waitingLimit }
+        var results: [CalledRecipe: [String]] = [:]
+        for version in allBehaviors {
+            let calls = recipes.map { recipe in Task { try await outcome(of: recipe, version, obstacle, ending) } }
+            for (recipe, call) in zip(recipes, calls) { results[recipe, default: []].append(try await call.value) }
+        }
+        let rows = Dictionary(grouping: recipes) { results[$0, default: []].joined(separator: " | ") }.map {
+            ($1.contains(.lock) ? "*" : $1.map { "\($0)" }.joined(separator: ", ")) + ": \($0)"
+        }
+        #expect(rows.sorted() == Self.table(obstacle, ending))
+    }
+
+    @Test(arguments: allBehaviors.dropFirst(), [Duration.zero, .seconds(-1)])
+    func everyRecipeTakesAFreeLockWithoutAnyTime(version: ZooKeeperClient.BehaviorVersion, timeout: Duration) async {
+        for recipe in CalledRecipe.allCases where recipe != .job {
+            await #expect(throws: Never.self, "\(recipe)") {
+                try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: version)) { client, _ in
+                    try await recipe.call(on: client, timeout: timeout)
+                }
+            }
+        }
+    }
+
+    @Test func stepAfterTheDeadlineTriesOnce() async throws {
+        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: .v3)) { client, _ in
+            let (plan, queue) = (CallPlan(.milliseconds(10), on: client), try client.lock("/r").queue)
+            try await waitUntil { plan.hasExpired }
+            let lease = try await queue.acquire(following: plan, file: #fileID, line: #line)
+            let error = await #expect(throws: LockError.self) {
+                try await queue.acquire(following: plan, file: #fileID, line: #line)
+            }
+            #expect(error?.category == .busy)
+            await lease.release()
+        }
+    }
+
+    @Test func shutdownEndsAResizeWhoseTransactionGetsNoResponse() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            try await client.semaphore("/r", permits: 2).withPermits { _ in }
+            interceptor.setRule { request in
+                request.operations.contains { if case .delete(let path, _) = $0 { path.string == "/r" } else { false } }
+                    ? .pause : .forward
+            }
+            try await testGracefulShutdown { trigger in
+                let call = Task { try await client.changePermits(of: "/r", to: 3) }
+                try await waitUntil { !interceptor.held.isEmpty }
+                trigger.triggerGracefulShutdown()
+                let error = await #expect(throws: LockError.self) { try await call.value }
+                #expect(error?.category == .shuttingDown)
+            }
+            interceptor.resume()
+        }
+    }
+
+    private func outcome(
+        of recipe: CalledRecipe, _ version: ZooKeeperClient.BehaviorVersion, _ obstacle: Obstacle, _ ending: Ending
+    ) async throws -> String {
+        let (ensemble, result, isWaiting) = (InterceptedEnsemble(), Promise<String>(), Promise<Void>())
+        var configuration = InterceptedEnsemble.patient.with(behavior: version)
+        configuration.maximumWaitingCalls = 1
+        try await ensemble.with { other, _ in
+            let blocker = try await recipe.block(through: other)
+            try await ensemble.with(configuration) { client, interceptor in
+                // This holder keeps the client from closing during its shutdown.
+                let lease = try await client.lock("/other").acquire()
+                if ending == .waitingLimit {
+                    Task { try await client.lock("/other").acquire().release() }
+                    try await waitForChildren(of: lease.path, other, count: 2)
+                }
+                interceptor.setRule { request in
+                    let path = (request.path ?? request.operations.first?.path)?.string ?? ""
+                    let isBehindHolder = request.watch != nil && !path.contains("schedule")
+                    if path.hasPrefix("/r"), obstacle == .outage || isBehindHolder { isWaiting.resolve(()) }
+                    return obstacle == .outage ? .pause : .forward
+                }
+                let timeout: Duration? =
+                    ending != .timeout && ending != .waitingLimit
+                    ? nil : obstacle == .outage ? .milliseconds(10) : .seconds(3)
+                await testGracefulShutdown { trigger in
+                    let call = Task {
+                        do { try await recipe.call(on: client, timeout: timeout) } catch {
+                            result.resolve(Self.summary(of: error))
+                        }
+                        result.resolve("returns")
+                        isWaiting.resolve(())
+                    }
+                    let limit = TimerThread.shared.schedule(at: .now + .seconds(120)) {
+                        result.resolve("hangs")
+                        isWaiting.resolve(())
+                    }
+                    await isWaiting.value()
+                    if ending == .cancellation { call.cancel() }
+                    if ending == .serviceShutdown { trigger.triggerGracefulShutdown() }
+                    if ending == .clientShutdown { Task { await client.shutDown() } }
+                    _ = await result.value()
+                    TimerThread.shared.cancel(limit)
+                    call.cancel()
+                }
+                interceptor.resume()
+                await lease.release()
+            }
+            withExtendedLifetime(blocker) {}
+        }
+        return await result.value()
+    }
+
+    private static func summary(of error: any Error) -> String {
+        guard let error = error as? LockError else { return "\(type(of: error))" }
+        let kind = error.session.map { "\($0.code)" } ?? Mirror(reflecting: error).children.first?.label ?? ""
+        return "\(kind) (\(error.category))"
+    }
+}
+
+private enum CalledRecipe: CaseIterable {
+    case lock, lease, optional, reentrant, turn, key, keys, reader, reentrantWriter, permit, replacedPermit, multiLock,
+        stripe
+    case election, job, result, batch, changePermits, changeStripes
+
+    /// Holds what the call requests.
+    func block(through client: ZooKeeperClient) async throws -> any Sendable {
+        switch self {
+        case .key, .keys, .multiLock, .result: try await client.lock("/r/lock").acquire()
+        case .permit, .replacedPermit, .changePermits: try await client.semaphore("/r", permits: 2).acquire(permits: 2)
+        case .stripe, .changeStripes: try await client.stripedLock("/r", stripes: 1).acquire(["a"])
+        case .batch: try await client.batchClaim("/r").claim(["a"], upTo: 1)
+        default: try await client.lock("/r").acquire()
+        }
+    }
+
+    func call(on client: ZooKeeperClient, timeout: Duration?) async throws {
+        let (reentrant, turns) = (
+            DistributedLock.Options(isReentrant: true),
+            DistributedLock.Options(fairness: .perProcess(maxConsecutive: 2))
+        )
+        switch self {
+        case .lock: try await client.lock("/r").withLock(timeout: timeout) { _ in }
+        case .lease: try await client.lock("/r").acquire(timeout: timeout).release()
+        case .optional: try await client.lock("/r").withLockIfAvailable(timeout: timeout ?? .seconds(600)) { _ in }
+        case .reentrant: try await client.lock("/r", options: reentrant).withLock(timeout: timeout) { _ in }
+        case .turn: try await client.lock("/r", options: turns).withLock(timeout: timeout) { _ in }
+        case .key: try await client.keyedLock("/r").withLock("lock", timeout: timeout) { _ in }
+        case .keys: try await client.keyedLock("/r").withLocks(["lock", "b"], timeout: timeout) { _ in }
+        case .reader: try await client.readWriteLock("/r").readLock.withLock(timeout: timeout) { _ in }
+        case .reentrantWriter:
+            try await client.readWriteLock("/r", options: reentrant).writeLock.withLock(timeout: timeout) { _ in }
+        case .permit: try await client.semaphore("/r", permits: 2).withPermits(timeout: timeout) { _ in }
+        case .replacedPermit:
+            try await client.semaphore("/r", permits: 1, replacing: 2).withPermits(timeout: timeout) { _ in }
+        case .multiLock: try await client.multiLock(["/r/lock", "/r/b"]).withLocks(timeout: timeout) { _ in }
+        case .stripe: try await client.stripedLock("/r", stripes: 1).withLock("a", timeout: timeout) { _ in }
+        case .election: try await client.election("/r").withLeadership(timeout: timeout) { _ in }
+        case .job: try await client.schedule("/r", every: .seconds(1)).run { _, _ in }
+        case .result: try await client.runOnce("/r").run(timeout: timeout) { _ in }
+        case .batch: try await client.batchClaim("/r").withBatch(of: ["a"], upTo: 1, timeout: timeout) { _ in }
+        case .changePermits: try await client.changePermits(of: "/r", to: 3, timeout: timeout)
+        case .changeStripes: try await client.changeStripes(of: "/r", to: 3, timeout: timeout)
+        }
+    }
+}
+#endif
