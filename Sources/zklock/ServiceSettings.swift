@@ -43,7 +43,8 @@ struct ServiceSettings {
         let config = ConfigReader(provider: EnvironmentVariablesProvider(environmentVariables: variables))
         let service: ZooKeeperClient.Configuration
         do {
-            service = try ZooKeeperClient.Configuration(servers: "", config: config.scoped(to: "zookeeper"))
+            service = try ZooKeeperClient.Configuration(
+                servers: "", config: config.scoped(to: "zookeeper"), defaultBehaviorVersion: .v1)
         } catch let error as ZooKeeperError {
             throw ValidationError("invalid ZOOKEEPER_ variables: \(error.detail)")
         }

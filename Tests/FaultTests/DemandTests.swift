@@ -36,6 +36,30 @@ extension FaultTests {
             }
         }
 
+        /// In FIFO order, each grant would go to a call that is cancelled before its body can finish.
+        @Test(arguments: [DistributedLock.Fairness.strict, .perProcess(maxConsecutive: 4)])
+        func bodiesStillFinishWhenDeadlinesCancelMostCalls(fairness: DistributedLock.Fairness) async throws {
+            try await MemoryEnsemble().with(.quiet("memory:2181").with(behavior: .v4)) { client in
+                let (lock, start, finished) = (
+                    try client.lock("/lock", options: .init(fairness: fairness)), ContinuousClock.now, Counter()
+                )
+                try await withThrowingDiscardingTaskGroup { group in
+                    for number in 0..<180 {
+                        try await Task.sleep(until: start + .seconds(number) / 30)
+                        group.addTask {
+                            let call = Task {
+                                try await lock.withLock { _ in try await Task.sleep(for: .milliseconds(120)) }
+                            }
+                            try await Task.sleep(for: .seconds(1))
+                            call.cancel()
+                            if (try? await call.value) != nil, number >= 60 { finished.add() }
+                        }
+                    }
+                }
+                #expect(finished.value >= 10, "about 33 bodies are possible")
+            }
+        }
+
         @Test func laggingServerDoesNotReportAReleasedLockAsBusy() async throws {
             try await PartitionableEnsemble.with { partitionable in
                 let leader = try await partitionable.ensemble.leader()

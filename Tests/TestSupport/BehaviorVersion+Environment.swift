@@ -11,7 +11,7 @@ import Darwin
 #endif
 
 extension ZooKeeperClient.BehaviorVersion {
-    static let newestFirst: [Self] = [.v3, .v2, .v1]
+    static let newestFirst: [Self] = [.v4, .v3, .v2, .v1]
 
     /// The version that `ZOOKEEPER_LOCKS_BEHAVIOR` selects, or the newest one if that variable is not set.
     static let fromEnvironment: Self = {

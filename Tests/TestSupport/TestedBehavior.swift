@@ -13,10 +13,12 @@ package var allBehaviors: [ZooKeeperClient.BehaviorVersion] { ZooKeeperClient.Be
 /// an outage instead, so this allows for a round trip on a slow machine.
 package var busyTimeout: Duration { testedBehavior == .v1 ? .milliseconds(50) : .seconds(1) }
 
-// The compiler prefers these overloads to the test kit's methods, whose default argument selects `.v1`.
+// The compiler prefers these overloads to the test kit's deprecated ones, which select `.v1`.
 extension MemoryEnsemble {
-    /// The test kit's default configuration, with the ``testedBehavior``.
-    package static var testConfiguration: ZooKeeperClient.Configuration { configuration.with(behavior: testedBehavior) }
+    /// A configuration with the ``testedBehavior``.
+    package static var testConfiguration: ZooKeeperClient.Configuration {
+        .init(servers: "memory:2181", behaviorVersion: testedBehavior)
+    }
 
     package nonisolated(nonsending) func connect() async throws(ZooKeeperError) -> ZooKeeperClient {
         try await connect(Self.testConfiguration)

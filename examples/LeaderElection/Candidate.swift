@@ -18,7 +18,7 @@ struct Candidate: AsyncParsableCommand {
             Ctrl-C resigns, and the next candidate takes over immediately. After a kill -9, the next candidate takes \
             over when the session expires. If standard input is a pipe, the candidate exits when the pipe is closed.
 
-            For TLS or SASL, set the variables that ZooKeeperClient.Configuration(config:) reads, such as \
+            For TLS or SASL, set the variables that ZooKeeperClient.Configuration reads, such as \
             ZOOKEEPER_TLS_CA and ZOOKEEPER_SASL_MECHANISM. This needs the default trait ConfigurationSupport.
             """)
 
@@ -67,11 +67,12 @@ struct Candidate: AsyncParsableCommand {
     private func clientConfiguration() throws -> ZooKeeperClient.Configuration {
         #if ConfigurationSupport
         let config = ConfigReader(provider: EnvironmentVariablesProvider()).scoped(to: "zookeeper")
-        var configuration = try ZooKeeperClient.Configuration(servers: servers, config: config)
+        var configuration = try ZooKeeperClient.Configuration(
+            servers: servers, config: config, defaultBehaviorVersion: .v4)
         #else
-        var configuration = ZooKeeperClient.Configuration(servers: servers)
+        var configuration = ZooKeeperClient.Configuration(servers: servers, behaviorVersion: .v4)
         #endif
-        configuration.behaviorVersion = .v3
+        configuration.behaviorVersion = .v4
         configuration.sessionTimeout = sessionTimeout
         return configuration
     }

@@ -29,10 +29,11 @@ package final class ServerClock: Sendable {
 
     /// Records the timestamp of a write as a reading.
     ///
-    /// - Parameter begin: When the write was sent. Using the send time makes the estimate run ahead rather than behind,
-    ///   by at most the latency of the write.
-    package func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant) {
-        readings.withLock { $0.record(moment, sentAt: begin) }
+    /// - Parameters:
+    ///   - begin: When the write was sent.
+    ///   - latency: How long its response took. The estimate runs behind by at most this, so nothing expires early.
+    package func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant, latency: Duration = .zero) {
+        readings.withLock { $0.record(moment, sentAt: begin, latency: latency) }
     }
 
     /// Returns whether `time` has elapsed since a write, or `nil` if the caller must first take a new reading with
@@ -81,8 +82,9 @@ extension ServerClock {
 
         var count: Int { readings.count }
 
-        mutating func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant) {
-            let reading = Reading(moment: moment, instant: begin)
+        mutating func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant, latency: Duration = .zero)
+        {
+            let reading = Reading(moment: moment, instant: begin + latency)
             guard let last = readings.last else { return readings = [reading] }
             guard moment.zxid > last.moment.zxid else {
                 // Either another task has already recorded a later write, or the servers have lost their data and
@@ -90,7 +92,7 @@ extension ServerClock {
                 if begin > last.instant { readings = [reading] }
                 return
             }
-            if abs(last.time(at: begin) - moment.time) <= ServerClock.tolerance { readings.removeLast() }
+            if abs(last.time(at: reading.instant) - moment.time) <= ServerClock.tolerance { readings.removeLast() }
             readings.append(reading)
             if readings.count > Self.maximumCount { readings.removeFirst() }
         }

@@ -3,11 +3,11 @@ import Logging
 extension ZooKeeperClient {
     /// Selects a client's defaults, and how it reports cancellation, loss and outages.
     ///
-    /// A release never changes the results of an existing version, so an application opts in to improvements by choosing
-    /// a later one. Clients with different versions can share locks. The `ZooKeeperLocks` article "Earlier versions" lists
-    /// the differences.
+    /// A release changes the results of an existing version only to correct a fault, so an application opts in to other
+    /// improvements by choosing a later one. Clients with different versions can share locks. The `ZooKeeperLocks`
+    /// article "Earlier versions" lists the differences.
     public struct BehaviorVersion: Hashable, Sendable, CustomStringConvertible {
-        /// The name of the version, such as `v3`.
+        /// The name of the version, such as `v4`.
         public var description: String { "v\(number)" }
         package let number: UInt8
 
@@ -15,8 +15,10 @@ extension ZooKeeperClient {
         public static let v1 = BehaviorVersion(number: 1)
         /// The behaviour that 0.6.0 recommended.
         public static let v2 = BehaviorVersion(number: 2)
-        /// The recommended behaviour for new applications.
+        /// The behaviour that 0.7.0 recommended.
         public static let v3 = BehaviorVersion(number: 3)
+        /// The recommended behaviour for new applications.
+        public static let v4 = BehaviorVersion(number: 4)
 
         /// Whether the client rejects an empty login, a session timeout below four ticks, and a chroot that it has never
         /// found. Otherwise, it only logs them.

@@ -6,13 +6,13 @@ extension ZooKeeperClient.Configuration {
     ///
     /// ```swift
     /// let config = ConfigReader(provider: EnvironmentVariablesProvider())
-    /// let client = try ZooKeeperClient(.init(config: config.scoped(to: "zookeeper")))
+    /// let client = try ZooKeeperClient(.init(config: config.scoped(to: "zookeeper"), defaultBehaviorVersion: .v4))
     /// ```
     ///
     /// | Key | Environment variable (with the scope `zookeeper`) | Setting |
     /// |---|---|---|
     /// | `servers` | `ZOOKEEPER_SERVERS` | ``servers``, required |
-    /// | `behavior.version` | `ZOOKEEPER_BEHAVIOR_VERSION` | ``behaviorVersion``: `v1`, `v2` or `v3` |
+    /// | `behavior.version` | `ZOOKEEPER_BEHAVIOR_VERSION` | ``behaviorVersion``: `v1` to `v4`, or else `defaultBehaviorVersion` |
     /// | `follow.reconfiguration` | `ZOOKEEPER_FOLLOW_RECONFIGURATION` | ``followsReconfiguration`` |
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout`` |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout`` |
@@ -44,15 +44,18 @@ extension ZooKeeperClient.Configuration {
     ///
     /// - Throws: The error thrown by the `ConfigReader` if `servers` is missing, or ``ZooKeeperError`` with the code
     ///   `invalidArgument` if a value cannot be parsed or the settings conflict.
-    public init(config: ConfigReader) throws {
-        try self.init(servers: config.requiredString(forKey: "servers"), config: config)
+    public init(config: ConfigReader, defaultBehaviorVersion: ZooKeeperClient.BehaviorVersion) throws {
+        try self.init(
+            servers: config.requiredString(forKey: "servers"), config: config,
+            defaultBehaviorVersion: defaultBehaviorVersion)
     }
 
-    /// Reads every setting of ``init(config:)`` except `servers`, for an application that gets its servers elsewhere.
+    /// Reads every setting of ``init(config:defaultBehaviorVersion:)`` except `servers`, for an application that
+    /// gets its servers elsewhere.
     ///
     /// - Throws: ``ZooKeeperError`` with the code `invalidArgument` if a value cannot be parsed or the settings conflict.
-    public init(servers: String, config: ConfigReader) throws {
-        self.init(servers: servers)
+    public init(servers: String, config: ConfigReader, defaultBehaviorVersion: ZooKeeperClient.BehaviorVersion) throws {
+        self.init(servers: servers, behaviorVersion: defaultBehaviorVersion)
         behaviorVersion = try Self.version("behavior.version", config) ?? behaviorVersion
         followsReconfiguration = try Self.boolean("follow.reconfiguration", config) ?? followsReconfiguration
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
@@ -79,6 +82,16 @@ extension ZooKeeperClient.Configuration {
         tls = try Self.tlsSettings(config)
         sasl = try Self.saslSettings(config)
         if let error = tls?.validationError ?? sasl?.validationError { throw Self.invalidSetting(error.detail) }
+    }
+
+    /// Reads the settings, with `.v1` as the default behaviour version.
+    @available(*, deprecated, message: "add 'defaultBehaviorVersion: .v4'; this form defaults to .v1")
+    public init(config: ConfigReader) throws { try self.init(config: config, defaultBehaviorVersion: .v1) }
+
+    /// Reads every setting except `servers`, with `.v1` as the default behaviour version.
+    @available(*, deprecated, message: "add 'defaultBehaviorVersion: .v4'; this form defaults to .v1")
+    public init(servers: String, config: ConfigReader) throws {
+        try self.init(servers: servers, config: config, defaultBehaviorVersion: .v1)
     }
 
     private static func tlsSettings(_ config: ConfigReader) throws -> TLS? {
@@ -163,8 +176,9 @@ extension ZooKeeperClient.Configuration {
         case "v1", "1": return .v1
         case "v2", "2": return .v2
         case "v3", "3": return .v3
+        case "v4", "4": return .v4
         case nil where !hasValue(key, config): return nil
-        default: throw invalidSetting("\(key) is not a version that this release knows: set it to v1, v2 or v3")
+        default: throw invalidSetting("\(key) is not a version that this release knows: set it to v1, v2, v3 or v4")
         }
     }
 

@@ -9,7 +9,7 @@ extension ZooKeeperClient {
         /// The chroot znode must already exist. Use ``ZooKeeperClient/createRoot(_:acl:)`` to create it.
         public var servers: String
 
-        /// Which version of its behaviour the client uses. Choose `.v3` in a new application.
+        /// Which version of its behaviour the client uses. Choose `.v4` in a new application.
         public var behaviorVersion = BehaviorVersion.v1
 
         /// Whether the client also uses the members that `/zookeeper/config` lists, so that it stays connected when a
@@ -64,7 +64,7 @@ extension ZooKeeperClient {
         /// ``ZooKeeperError/Code/tooManyWaitingCalls``. The calls for one lock can take only half of what other locks
         /// leave free. Nested calls, jobs and elections are exempt.
         ///
-        /// If `nil`, the behaviour version `.v3` allows 10,000 calls, and exempts those that wait without a timeout.
+        /// If `nil`, behaviour versions since `.v3` allow 10,000 calls, and exempt those that wait without a timeout.
         /// Earlier versions have no limit.
         public var maximumWaitingCalls: Int?
 
@@ -96,12 +96,14 @@ extension ZooKeeperClient {
         public var logger = Logger(label: "ZooKeeper")
 
         /// Creates a configuration with the default settings for the given ``servers``.
+        @available(*, deprecated, message: "add 'behaviorVersion: .v4' after 'servers'; this form selects .v1")
         public init(servers: String) {
             self.servers = servers
         }
 
         /// Creates a configuration with the given settings. Each argument that is omitted or `nil` has the default
         /// value of its property.
+        @available(*, deprecated, message: "add 'behaviorVersion: .v4' after 'servers'; this form selects .v1")
         @_disfavoredOverload
         public init(
             servers: String,
@@ -116,17 +118,10 @@ extension ZooKeeperClient {
             sasl: SASL? = nil,
             logger: Logger? = nil
         ) {
-            self.init(servers: servers)
-            if let sessionTimeout { self.sessionTimeout = sessionTimeout }
-            if let requestTimeout { self.requestTimeout = requestTimeout }
-            if let connectTimeout { self.connectTimeout = connectTimeout }
-            if let clockDrift { self.clockDrift = clockDrift }
-            self.tickTime = tickTime
-            self.stopMargin = stopMargin
-            self.credentials = credentials
-            self.tls = tls
-            self.sasl = sasl
-            if let logger { self.logger = logger }
+            self.init(
+                servers: servers, behaviorVersion: .v1, sessionTimeout: sessionTimeout, requestTimeout: requestTimeout,
+                connectTimeout: connectTimeout, clockDrift: clockDrift, tickTime: tickTime, stopMargin: stopMargin,
+                credentials: credentials, tls: tls, sasl: sasl, logger: logger)
         }
 
         /// Creates a configuration with the given ``behaviorVersion``. Each other argument that is omitted or `nil` has
@@ -145,11 +140,17 @@ extension ZooKeeperClient {
             sasl: SASL? = nil,
             logger: Logger? = nil
         ) {
-            self.init(
-                servers: servers, sessionTimeout: sessionTimeout, requestTimeout: requestTimeout,
-                connectTimeout: connectTimeout, clockDrift: clockDrift, tickTime: tickTime, stopMargin: stopMargin,
-                credentials: credentials, tls: tls, sasl: sasl, logger: logger)
-            self.behaviorVersion = behaviorVersion
+            (self.servers, self.behaviorVersion) = (servers, behaviorVersion)
+            if let sessionTimeout { self.sessionTimeout = sessionTimeout }
+            if let requestTimeout { self.requestTimeout = requestTimeout }
+            if let connectTimeout { self.connectTimeout = connectTimeout }
+            if let clockDrift { self.clockDrift = clockDrift }
+            self.tickTime = tickTime
+            self.stopMargin = stopMargin
+            self.credentials = credentials
+            self.tls = tls
+            self.sasl = sasl
+            if let logger { self.logger = logger }
         }
 
         static let sessionTimeouts: ClosedRange<Duration> = .seconds(1) ... .seconds(600)

@@ -19,9 +19,10 @@ extension ZooKeeperClient {
     /// Returns the error for a call that has timed out because the servers rejected its requests temporarily or the
     /// process could not open a session. Returns `nil` if neither is the case.
     package func timeoutError(operation: String, path: NodePath?) -> ZooKeeperError? {
-        keeper.outages.obstacle.map {
-            .timeout(causedBy: $0.code, operation: operation, path: path, detail: "the timeout expired: \($0.detail)")
-        }
+        guard let obstacle = keeper.outages.obstacle else { return nil }
+        return .timeout(
+            causedBy: obstacle.code, operation: operation, path: path, detail: "the timeout expired: \(obstacle.detail)"
+        )
     }
 
     /// Returns why the servers rejected the most recent session, if they did so with this code.

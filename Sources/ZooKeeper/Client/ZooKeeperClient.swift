@@ -4,7 +4,7 @@ import _ZooKeeperMutex
 /// A client for a ZooKeeper ensemble.
 ///
 /// ```swift
-/// try await ZooKeeperClient.with(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v3)) { client in
+/// try await ZooKeeperClient.with(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v4)) { client in
 ///     let (path, stat) = try await client.create(NodePath("/jobs"), data: [UInt8]("hello".utf8))
 /// }
 /// ```
@@ -70,7 +70,7 @@ public final class ZooKeeperClient: Sendable {
     /// throw an error.
     ///
     /// ```swift
-    /// let client = try ZooKeeperClient(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v3))
+    /// let client = try ZooKeeperClient(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v4))
     /// async let running: Void = client.run()
     /// ```
     ///

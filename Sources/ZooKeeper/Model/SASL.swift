@@ -1,7 +1,7 @@
 /// The settings for authenticating each of a client's connections with SASL.
 ///
 /// ```swift
-/// var configuration = ZooKeeperClient.Configuration(servers: "zk1:2281,zk2:2281,zk3:2281", behaviorVersion: .v3)
+/// var configuration = ZooKeeperClient.Configuration(servers: "zk1:2281,zk2:2281,zk3:2281", behaviorVersion: .v4)
 /// configuration.sasl = .kerberos()
 /// ```
 ///

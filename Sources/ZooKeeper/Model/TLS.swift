@@ -1,7 +1,7 @@
 /// The settings for encrypting a client's connections with TLS.
 ///
 /// ```swift
-/// var configuration = ZooKeeperClient.Configuration(servers: "zk1:2281,zk2:2281,zk3:2281", behaviorVersion: .v3)
+/// var configuration = ZooKeeperClient.Configuration(servers: "zk1:2281,zk2:2281,zk3:2281", behaviorVersion: .v4)
 /// configuration.tls = TLS(authorityFile: "/etc/shop/ca.pem")
 /// ```
 ///

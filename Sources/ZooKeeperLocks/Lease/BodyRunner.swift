@@ -15,6 +15,9 @@ protocol BodyRunner: AnyObject, Sendable {
     func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID
     func removeStopHandler(_ id: BodyStopID)
 
+    /// Called when the body returns after its cancellation. Throws if that leaves work unfinished.
+    func checkCancelledWork() throws
+
     /// Releases any resources that are still held.
     func release(after end: BodyEnd) async
 
@@ -44,10 +47,12 @@ extension BodyRunner {
     ///
     /// - Parameter scope: The scope of a reentrant lock, which nested calls can join.
     /// - Parameter keys: The keys of a striped lock, whose stripes nested calls can join.
+    /// - Parameter shield: Decides whether the caller's cancellation reaches the body.
     func run<R>(
         _ body: (Self) async throws -> sending R,
         in scope: ReentrantScope? = nil,
         holding keys: HeldKeys? = nil,
+        shield: CancellationShield? = nil,
         isolation: isolated (any Actor)?
     ) async throws -> sending R {
         // Swift 6.2 crashes if `withoutActuallyEscaping` gets a `nonisolated(nonsending)` closure, such as `body`.
@@ -82,6 +87,7 @@ extension BodyRunner {
                     }
                     progress.hasBegun = true
                     let result = try await call(isolation)
+                    if Task.isCancelled { try checkCancelledWork() }
                     progress.result = { result }
                 }
             }
@@ -97,7 +103,7 @@ extension BodyRunner {
                 do { try await task.value } catch { return error }
                 return nil
             } onCancel: {
-                task.cancel()
+                if shield?.absorbsCancellation() != true { task.cancel() }
             }
             // Nested scopes run under this lease, so wait for them even if the body did not await their tasks.
             if let scope {
@@ -142,6 +148,8 @@ extension Lease: BodyRunner {
         holder.removeLossHandler(id.lossHandler)
         if let observer = id.observer { contender.session?.removeObserver(observer) }
     }
+
+    func checkCancelledWork() {}
 
     func release(after end: BodyEnd) async { await release() }
 

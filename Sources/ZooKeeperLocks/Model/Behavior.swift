@@ -7,6 +7,7 @@ struct Behavior {
 
     private var isV1: Bool { client.configuration.behaviorVersion == .v1 }
     private var includesV3: Bool { client.configuration.behaviorVersion.number >= 3 }
+    private var includesV4: Bool { client.configuration.behaviorVersion.number >= 4 }
 
     // MARK: Timeouts
 
@@ -66,7 +67,26 @@ struct Behavior {
         return limit == .max ? nil : limit
     }
 
+    /// Whether ``Overtime`` can be longer than a timeout of only a few round trips.
+    var extendsShortTimeouts: Bool { includesV4 }
+
     // MARK: Cancellation and loss
+
+    /// Whether calls leave a crowded queue early if earlier calls were cancelled in it; see ``CancellationHistory``.
+    var anticipatesCancellations: Bool { includesV4 }
+
+    /// Whether a graceful shutdown ends the sequences that observe a recipe.
+    var endsSequencesAtShutdown: Bool { includesV4 }
+
+    /// Decides whether the work of a body that returned after its cancellation counts as done, and warns if it does.
+    func acceptsCancelledWork(at path: NodePath) -> Bool {
+        if includesV4 { return false }
+        client.reportLimited(
+            .warning,
+            "a body returned after its cancellation, and its work counts as done although it may be partial; use the behaviour version v4",
+            metadata: ["zookeeper.lock.path": "\(path)"])
+        return true
+    }
 
     /// Whether the turn after a lost or cancelled one gets a new znode, and so a larger `rawValue`.
     var fencesInterruptedTurns: Bool { includesV3 }
@@ -124,8 +144,20 @@ struct Behavior {
     /// Whether further calls stay in the client while one of them waits in the queue.
     var queuesOneWaiterForAResult: Bool { includesV3 }
 
-    /// Whether finished work is recorded even if its caller was cancelled or its lease has just ended.
-    var recordsFinishedWork: Bool { includesV3 }
+    /// Like ``acceptsCancelledWork(at:)``, for a result.
+    func acceptsCancelledResult(at path: NodePath) -> Bool { includesV3 && acceptsCancelledWork(at: path) }
+
+    /// Whether a started computation continues when its caller is cancelled.
+    var shieldsComputations: Bool { includesV4 }
+
+    /// How long a call waits for its result to be stored, despite a cancellation or a loss.
+    var storageWait: Duration? { includesV3 ? client.configuration.requestTimeout : nil }
+
+    /// Returns whether a call returns its result although storing it has failed with `error`.
+    func returnsUnstoredResult(after error: LockError) -> Bool {
+        guard case .session(let cause) = error else { return false }
+        return includesV4 || cause.code == .quotaExceeded
+    }
 
     /// Whether a call accepts a result that was invalidated after the call began.
     var acceptsSupersededResults: Bool { includesV3 }
@@ -134,6 +166,9 @@ struct Behavior {
     var explainsUndecodableResults: Bool { includesV3 }
 
     // MARK: Batch claims
+
+    /// Whether an item that is released while the client closes counts as finished.
+    var finishesItemsWhileClosing: Bool { includesV3 }
 
     /// Whether an item that cannot be the name of a znode is escaped instead of rejected.
     var escapesItems: Bool { includesV3 }

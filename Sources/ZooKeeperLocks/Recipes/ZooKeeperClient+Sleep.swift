@@ -2,14 +2,6 @@ import Logging
 import ZooKeeper
 
 extension ZooKeeperClient {
-    /// Like ``sleep(until:in:)``, for a length of time.
-    func sleep(for pause: Duration) async {
-        let wakeUp = Promise<Void>()
-        let timer = TimerThread.shared.schedule(at: .now + pause) { wakeUp.resolve(()) }
-        defer { TimerThread.shared.cancel(timer) }
-        await sleep(until: wakeUp)
-    }
-
     func sleepWithoutChroot(_ error: any Error) async {
         reportLimited(
             .error, "an election or a job is waiting for the chroot", metadata: ["zookeeper.error": "\(error)"])

@@ -34,8 +34,10 @@ import ZooKeeperTestKit
     }
 
     private static func alice(_ servers: String, _ authorityFile: String) -> ZooKeeperClient.Configuration {
-        ZooKeeperClient.Configuration(servers: servers).patient.with(tls: TLS(authorityFile: authorityFile))
-            .with(sasl: .digestMD5(user: "alice", password: "alice-\(Secure.secret)"))
+        ZooKeeperClient.Configuration(servers: servers, behaviorVersion: .v1).patient.with(
+            tls: TLS(authorityFile: authorityFile)
+        )
+        .with(sasl: .digestMD5(user: "alice", password: "alice-\(Secure.secret)"))
     }
 
     private static func expectNoLeak(_ configuration: ZooKeeperClient.Configuration) async throws {

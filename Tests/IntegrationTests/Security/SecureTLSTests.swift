@@ -7,7 +7,9 @@ import ZooKeeperTestKit
 @Suite(.startsServers) struct SecureTLSTests {
     @Test func clientVerifiesServerCertificate() async throws {
         try await TestServer.with(Secure.server(tls: .serverOnly)) { server in
-            let (valid, authority) = (server.clientConfiguration.patient, try #require(server.authority))
+            let (valid, authority) = (
+                server.clientConfiguration(behaviorVersion: testedBehavior).patient, try #require(server.authority)
+            )
             let lines = Recorder<String>()
             var verbose = valid.logging(to: lines)
             verbose.logger.logLevel = .debug
@@ -47,7 +49,9 @@ import ZooKeeperTestKit
     /// A server rejects a certificate during the handshake in TLS 1.2, and after it in TLS 1.3.
     @Test(arguments: ["TLSv1.2", "TLSv1.3"]) func serverVerifiesClientCertificate(version: String) async throws {
         try await TestServer.with(Secure.server(tls: .mutual, version: version)) { server in
-            let (valid, authority) = (server.clientConfiguration.patient, try #require(server.authority))
+            let (valid, authority) = (
+                server.clientConfiguration(behaviorVersion: testedBehavior).patient, try #require(server.authority)
+            )
             try await Secure.expectLockRoundTrip(valid)
 
             let alice = try await authority.issueClientCertificate(

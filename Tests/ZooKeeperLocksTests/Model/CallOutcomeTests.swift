@@ -18,53 +18,58 @@ import Testing
         switch (obstacle, ending) {
         case (.holder, .cancellation):
             [
-                "*: cancelled (cancelled) | CancellationError | CancellationError",
-                "job, batch: returns | returns | returns",
-                "lease, changePermits, changeStripes: cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled)",
+                "*: cancelled (cancelled) | CancellationError | CancellationError | CancellationError",
+                "job, batch: returns | returns | returns | returns",
+                "lease, changePermits, changeStripes: cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled)",
             ]
         case (.holder, .clientShutdown):
             [
-                "*: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
-                "job, batch: returns | returns | returns",
+                "*: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+                "job, batch: returns | returns | returns | returns",
             ]
         case (.holder, .serviceShutdown):
             [
-                "*: closed (shuttingDown) | CancellationError | CancellationError",
-                "job, batch: returns | returns | returns",
-                "lease, changePermits, changeStripes: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+                "*: closed (shuttingDown) | CancellationError | CancellationError | CancellationError",
+                "job, batch: returns | returns | returns | returns",
+                "lease, changePermits, changeStripes: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
             ]
         case (.holder, .timeout):
-            ["*: timedOut (busy) | timedOut (busy) | timedOut (busy)", "optional, batch: returns | returns | returns"]
+            [
+                "*: timedOut (busy) | timedOut (busy) | timedOut (busy) | timedOut (busy)",
+                "optional, batch: returns | returns | returns | returns",
+            ]
         case (.holder, .waitingLimit):
             [
-                "*: tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded)",
-                "election: timedOut (busy) | timedOut (busy) | timedOut (busy)",
+                "*: tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded)",
+                "election: timedOut (busy) | timedOut (busy) | timedOut (busy) | timedOut (busy)",
             ]
         case (.outage, .cancellation):
             [
-                "*: cancelled (cancelled) | CancellationError | CancellationError", "job: returns | returns | returns",
-                "lease, changePermits, changeStripes: cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled)",
+                "*: cancelled (cancelled) | CancellationError | CancellationError | CancellationError",
+                "job: returns | returns | returns | returns",
+                "lease, changePermits, changeStripes: cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled) | cancelled (cancelled)",
             ]
         case (.outage, .clientShutdown):
             [
-                "*: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
-                "job: returns | returns | returns",
+                "*: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+                "job: returns | returns | returns | returns",
             ]
         case (.outage, .serviceShutdown):
             [
-                "*: closed (shuttingDown) | CancellationError | CancellationError", "job: returns | returns | returns",
-                "lease, changePermits, changeStripes: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
+                "*: closed (shuttingDown) | CancellationError | CancellationError | CancellationError",
+                "job: returns | returns | returns | returns",
+                "lease, changePermits, changeStripes: closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown) | closed (shuttingDown)",
             ]
         case (.outage, .timeout):
             [
-                "*: timedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
-                "batch: requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
-                "optional: returns | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+                "*: timedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+                "batch: requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+                "optional: returns | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
             ]
         case (.outage, .waitingLimit):
             [
-                "*: tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded)",
-                "election: timedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+                "*: tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded) | tooManyWaitingCalls (overloaded)",
+                "election: timedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
             ]
         }
     }

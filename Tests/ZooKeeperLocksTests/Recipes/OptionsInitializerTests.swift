@@ -13,7 +13,8 @@ import ZooKeeperLocks
         #expect(once.timeToLive == .seconds(5) && once.failure == .retry)
         let claim = BatchClaim.Options(payload: [2])
         #expect(claim.payload == [2] && claim.acl == [.open])
-        let configuration = ZooKeeperClient.Configuration(servers: "zk:2181", requestTimeout: .seconds(3))
+        let configuration = ZooKeeperClient.Configuration(
+            servers: "zk:2181", behaviorVersion: .v1, requestTimeout: .seconds(3))
         #expect(configuration.requestTimeout == .seconds(3))
         #expect(configuration.sessionTimeout == .seconds(12))
     }

@@ -6,7 +6,7 @@ import ZooKeeper
 @Suite struct ConfigReaderTests {
     private func read(_ variables: [String: String]) throws -> ZooKeeperClient.Configuration {
         let config = ConfigReader(provider: EnvironmentVariablesProvider(environmentVariables: variables))
-        return try .init(config: config.scoped(to: "zookeeper"))
+        return try .init(config: config.scoped(to: "zookeeper"), defaultBehaviorVersion: .v1)
     }
 
     @Test func settingsAreReadFromEnvironmentVariables() throws {
@@ -24,7 +24,8 @@ import ZooKeeper
         #expect(all.connectTimeout == .seconds(3))
         #expect(all.credentials == [.digest(user: "shop", password: "secret")])
         let few = try read(["ZOOKEEPER_SERVERS": "zk1"])
-        #expect(few.sessionTimeout == ZooKeeperClient.Configuration(servers: "zk1").sessionTimeout)
+        #expect(
+            few.sessionTimeout == ZooKeeperClient.Configuration(servers: "zk1", behaviorVersion: .v1).sessionTimeout)
         #expect(all.tickTime == .milliseconds(500) && few.tickTime == nil)
         #expect(few.credentials.isEmpty && !few.followsReconfiguration && few.maximumWaitingCalls == nil)
     }
@@ -34,6 +35,11 @@ import ZooKeeper
         #expect(try read(["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_BEHAVIOR_VERSION": "v2"]).behaviorVersion == .v2)
         #expect(try read("behavior.version", 2).behaviorVersion == .v2)
         #expect(try read("behavior.version", "v3").behaviorVersion == .v3)
+        #expect(try read("behavior.version", "v4").behaviorVersion == .v4)
+        let empty = ConfigReader(provider: InMemoryProvider(values: [:]))
+        #expect(
+            try ZooKeeperClient.Configuration(servers: "zk1", config: empty, defaultBehaviorVersion: .v4)
+                .behaviorVersion == .v4)
         for value in ["v99", "", true] as [ConfigValue] {
             #expect(throws: ZooKeeperError.self) { try read("behavior.version", value) }
         }
@@ -44,7 +50,9 @@ import ZooKeeper
     }
 
     private func read(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws -> ZooKeeperClient.Configuration {
-        try .init(config: ConfigReader(provider: InMemoryProvider(values: ["servers": "zk1", key: value])))
+        try .init(
+            config: ConfigReader(provider: InMemoryProvider(values: ["servers": "zk1", key: value])),
+            defaultBehaviorVersion: .v1)
     }
 
     @Test(arguments: [500, 0, -1, "500s", "", true] as [ConfigValue])
@@ -88,7 +96,7 @@ import ZooKeeper
     /// Reads variables that are given without the prefix `ZOOKEEPER_`.
     private func readSecurity(_ variables: [String: String]) throws -> ZooKeeperClient.Configuration {
         let provider = EnvironmentVariablesProvider(environmentVariables: variables)
-        return try .init(servers: "zk1:2281", config: ConfigReader(provider: provider))
+        return try .init(servers: "zk1:2281", config: ConfigReader(provider: provider), defaultBehaviorVersion: .v1)
     }
 
     @Test func tlsIsEnabledByItsSwitchOrByAnyOtherSetting() throws {

@@ -1,3 +1,4 @@
+import Foundation
 import TestSupport
 import _ZooKeeperMutex
 
@@ -81,6 +82,8 @@ struct InterceptedEnsemble {
     init(tick: Int64 = 30_000) {
         var model = EnsembleModel.Configuration()
         model.tick = tick
+        // A job does not run if the servers' clock is far behind.
+        model.startTime = Int64(Date.now.timeIntervalSince1970 * 1000)
         runtime = MemoryRuntime(model)
     }
 

@@ -15,8 +15,18 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func publicDefaultsStayOnVersion1() {
-        #expect(MemoryEnsemble.configuration.behaviorVersion == .v1)
-        #expect(ZooKeeperClient.Configuration(servers: "zk1").behaviorVersion == .v1)
+    @Test func deprecatedDefaultsStayOnVersion1() {
+        #expect((Defaults() as any DeprecatedDefaults).all.map(\.behaviorVersion) == [.v1, .v1, .v1])
+    }
+}
+
+/// A call through a protocol causes no deprecation warning.
+private protocol DeprecatedDefaults {
+    var all: [ZooKeeperClient.Configuration] { get }
+}
+
+private struct Defaults: DeprecatedDefaults {
+    @available(*, deprecated) var all: [ZooKeeperClient.Configuration] {
+        [MemoryEnsemble.configuration, .init(servers: "zk1"), .init(servers: "zk1", sessionTimeout: .seconds(5))]
     }
 }

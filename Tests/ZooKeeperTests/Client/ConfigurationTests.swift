@@ -5,7 +5,7 @@ import Testing
 /// Validation of the client configuration.
 @Suite struct ConfigurationTests {
     private func validationError(_ change: (inout ZooKeeperClient.Configuration) -> Void) -> ZooKeeperError? {
-        var configuration = ZooKeeperClient.Configuration(servers: "h:2181")
+        var configuration = ZooKeeperClient.Configuration(servers: "h:2181", behaviorVersion: .v1)
         change(&configuration)
         do throws(ZooKeeperError) {
             try configuration.validate()
@@ -30,7 +30,7 @@ import Testing
 
     @Test(arguments: [0, 0.001, 0.05]) func validClockDriftIsPassedToLeaseSettings(drift: Double) {
         #expect(validationError { $0.clockDrift = drift } == nil)
-        var configuration = ZooKeeperClient.Configuration(servers: "h:2181")
+        var configuration = ZooKeeperClient.Configuration(servers: "h:2181", behaviorVersion: .v1)
         configuration.clockDrift = drift
         #expect(configuration.leaseSettings.clock.drift == drift)
     }

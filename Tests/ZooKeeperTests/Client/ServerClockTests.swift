@@ -75,4 +75,13 @@ import Testing
         #expect(clock.isReadDenied(below: try NodePath("/999")))
         #expect(!clock.isReadDenied(below: try NodePath("/0")))
     }
+
+    @Test func slowReadingDoesNotMakeAWriteOlder() {
+        var clock = readings()
+        clock.record(write(20, 53_000), sentAt: at(0), latency: .seconds(3))
+        #expect(
+            [9_000, 10_000].map { clock.hasPassed(.seconds(10), since: write(10, 50_000), at: at($0)) } == [
+                false, true,
+            ])
+    }
 }

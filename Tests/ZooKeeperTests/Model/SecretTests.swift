@@ -4,7 +4,7 @@ import ZooKeeper
 /// Passwords must not appear in debugging output.
 @Suite struct SecretTests {
     @Test func descriptionsAndDumpsOmitPasswords() {
-        var configuration = ZooKeeperClient.Configuration(servers: "localhost:2181")
+        var configuration = ZooKeeperClient.Configuration(servers: "localhost:2181", behaviorVersion: .v1)
         configuration.credentials = [.digest(user: "shop", password: "secret")]
         let tls = TLS(authorityFile: "a", certificateFile: "b", keyFile: "c", keyPassword: "secret")
         configuration.sasl = .digestMD5(user: "shop", password: "secret")

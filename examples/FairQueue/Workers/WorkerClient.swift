@@ -20,7 +20,7 @@ struct WorkerClient: Codable, Sendable {
     }
 
     var configuration: ZooKeeperClient.Configuration {
-        var configuration = ZooKeeperClient.Configuration(servers: connectString, behaviorVersion: .v3)
+        var configuration = ZooKeeperClient.Configuration(servers: connectString, behaviorVersion: .v4)
         configuration.sessionTimeout = sessionTimeout
         if isQuiet {
             configuration.logger = Logger(label: "fair-queue") { _ in SwiftLogNoOpLogHandler() }

@@ -22,7 +22,7 @@ extension ZooKeeperClient.Configuration {
     public init(servers: String, variables: [String: String]?) throws {
         let provider = variables.map { EnvironmentVariablesProvider(environmentVariables: $0) }
         let config = ConfigReader(provider: provider ?? EnvironmentVariablesProvider())
-        try self.init(servers: servers, config: config.scoped(to: "zookeeper"))
-        behaviorVersion = .v3
+        try self.init(servers: servers, config: config.scoped(to: "zookeeper"), defaultBehaviorVersion: .v4)
+        behaviorVersion = .v4
     }
 }

@@ -41,10 +41,10 @@ import ZooKeeperLocks
         }
     }
 
-    private func serve(_ settings: ZooKeeperClient.Configuration, _ store: Store, _ payments: Payments) async throws {
+    private func serve(_ configuration: ZooKeeperClient.Configuration, _ store: Store, _ payments: Payments)
+        async throws
+    {
         let logger = Logger.errorsOnly("order-service")
-        var configuration = settings
-        configuration.behaviorVersion = .v3
         let client = try ZooKeeperClient(configuration)
         let products = try client.keyedLock("/products", options: .init(maximumHold: .seconds(60)))
         let server = server(for: Shop(products: products, store: store, payments: payments).router, logger: logger)

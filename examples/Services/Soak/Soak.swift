@@ -121,7 +121,8 @@ struct Soak: AsyncParsableCommand, Sendable {
                     environment in
                     var environment = environment
                     environment.sessionTimeout = .seconds(productionTiming ? 12 : 4)
-                    environment.clientVariables = Self.variables(for: ensemble.ensemble.clientConfiguration.tls)
+                    environment.clientVariables = Self.variables(
+                        for: ensemble.ensemble.clientConfiguration(behaviorVersion: .v4).tls)
                     return try await Run(
                         soak: self, directory: directory, environment: environment, ensemble: ensemble, proxies: proxies
                     )

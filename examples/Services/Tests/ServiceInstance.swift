@@ -23,7 +23,7 @@ struct ServiceInstance: Sendable {
         _ body: (ServiceInstance, ServiceInstance) async throws -> Void
     ) async throws {
         let ensemble = MemoryEnsemble(tickTime: sessionTimeout / 20)
-        var settings = Settings(servers: MemoryEnsemble.configuration.servers, host: "127.0.0.1", port: 0)
+        var settings = Settings(servers: "memory:2181", host: "127.0.0.1", port: 0)
         settings.sessionTimeout = sessionTimeout
         settings.users = users
         let instances = [try await start(settings, on: ensemble), try await start(settings, on: ensemble)]

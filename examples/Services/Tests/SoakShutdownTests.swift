@@ -12,7 +12,7 @@ import ZooKeeperTestKit
 @Suite(.hangLimit) struct SoakShutdownTests {
     @Test(arguments: Shutdown.Kind.allCases, [false, true])
     func checkerReportsAnOverlapOnlyIfTheClientClosesEarly(kind: Shutdown.Kind, closesEarly: Bool) async throws {
-        try await ExampleEnvironment.with(servers: MemoryEnsemble.configuration.servers) { environment in
+        try await ExampleEnvironment.with(servers: "memory:2181") { environment in
             var environment = environment
             environment.sessionTimeout = .seconds(60)
             let ensemble = MemoryEnsemble(tickTime: .seconds(3))

@@ -21,7 +21,7 @@ public struct QueueChanges: AsyncSequence, Sendable {
     }
 
     /// The iterator of ``QueueChanges``.
-    public struct Iterator: AsyncIteratorProtocol {
+    public struct Iterator: AsyncIteratorProtocol, Sendable {
         private struct State {
             var reader: QueueReader
             var last: QueueSnapshot?
@@ -36,7 +36,8 @@ public struct QueueChanges: AsyncSequence, Sendable {
 
         /// Waits for a snapshot that differs from the last one, and returns it.
         ///
-        /// - Returns: The snapshot; `nil` if the calling task is cancelled.
+        /// - Returns: The snapshot; `nil` if the calling task is cancelled or, since the behaviour version `.v4`, a
+        ///   graceful shutdown has begun.
         /// - Throws: A non-retriable `ZooKeeperError` with the code `closed`, `notAuthorized` or `tooManyWatches`.
         public mutating func next() async throws(ZooKeeperError) -> QueueSnapshot? {
             try await next(isolation: nil)
@@ -46,12 +47,14 @@ public struct QueueChanges: AsyncSequence, Sendable {
         public mutating func next(
             isolation actor: isolated (any Actor)?
         ) async throws(ZooKeeperError) -> QueueSnapshot? {
-            try await cursor.next(&state) { state async throws(ZooKeeperError) in
-                let (snapshot, watch) = try await Self.read(&state.reader)
-                // The snapshot is unchanged if a child was created and deleted again, or if only the session changed.
-                guard snapshot != state.last else { return (nil, watch) }
-                state.last = snapshot
-                return (snapshot, watch)
+            try await state.reader.client.observe(state.reader.path, &self) { iterator async throws(ZooKeeperError) in
+                try await iterator.cursor.next(&iterator.state) { state async throws(ZooKeeperError) in
+                    let (snapshot, watch) = try await Self.read(&state.reader)
+                    // The snapshot is unchanged if a child was created and deleted again, or if only the session changed.
+                    guard snapshot != state.last else { return (nil, watch) }
+                    state.last = snapshot
+                    return (snapshot, watch)
+                }
             }
         }
 

@@ -125,8 +125,18 @@ extension Contender: LeaseHolder {
         return await promise.value()
     }
 
+    func beginRecording() { state.withLock { $0.recording = .active } }
+
+    func endRecording() {
+        if state.withLock({ exchange(&$0.recording, with: .idle) }) == .delayingRelease { requestRelease() }
+    }
+
     func forceRelease(after limit: Duration) {
-        guard !driver.isEnded, requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
+        let isRecording = state.withLock { state in
+            if state.recording == .active { state.recording = .delayingRelease }
+            return state.recording != .idle
+        }
+        guard !isRecording, !driver.isEnded, requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
         client.reportLimited(
             .error, "a holder exceeded maximumHold and did not stop; forcibly releasing the lock", context: logContext,
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.limit": "\(limit)"])
@@ -137,6 +147,9 @@ extension Contender: LeaseHolder {
     /// Releases the lock once. All callers wait for that same release, unless `awaitsRelease` is `false`.
     func release() async {
         requestRelease()
+        if let start = ticket.crowdedSince, Task.isCancelled, !configuration.sharesResult, configuration.turns == nil {
+            lockQueue.recordCancellation(in: ticket.queues, waitingSince: start)
+        }
         guard configuration.awaitsRelease else { return }
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [driver] in driver.cleanupTimedOut() }
         defer { enclosingLoss?.end() }

@@ -47,6 +47,11 @@ final class Contender: Sendable {
         case undecided, guarded, handedOff
     }
 
+    /// Whether the holder's finished work is being recorded, which postpones a forced release.
+    enum Recording: Sendable {
+        case idle, active, delayingRelease
+    }
+
     struct State: Sendable {
         // At most one of these is set. Reading any part of an `Outcome` would copy all of it.
         var grant: Grant?
@@ -58,6 +63,7 @@ final class Contender: Sendable {
         /// Whether callers of `release()` can stop waiting.
         var isReleaseComplete = false
         var releaseMode = ReleaseMode.undecided
+        var recording = Recording.idle
         /// Set if the lock was released after its lease had expired. The session's lease may be extended again.
         var expiredAt: Uptime?
 

@@ -44,6 +44,9 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// The number of contenders ahead in the longest of the queues, as of the latest listings.
     var contendersAhead: Int { get }
 
+    /// Whether the contender expects the next grant. Its latest listing can be much older than this.
+    var isNextInLine: Bool { get }
+
     /// Whether the contender had to wait for other contenders.
     var hasWaited: Bool { get }
 }

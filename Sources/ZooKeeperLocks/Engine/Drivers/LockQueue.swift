@@ -88,8 +88,9 @@ final class LockQueue: Sendable {
         onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
         file: String, line: Int
     ) async throws(LockError) -> Lease {
-        let ticket = try startWait(queues, call, onPosition: onPosition)
-        let outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
+        var ticket = try startWait(queues, call, onPosition: onPosition)
+        var outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
+        if ticket.firstAttempt != nil { try await waitAgainIfTimedOut(&ticket, &outcome, call) }
         if let lease = endWait(of: ticket, outcome, file: file, line: line) { return lease }
         switch outcome {
         case .entered(let contender): throw report(await contender.error(), of: ticket)
@@ -98,12 +99,25 @@ final class LockQueue: Sendable {
         }
     }
 
+    /// Makes the second attempt of a call; see ``CancellationHistory``.
+    @inline(never) private func waitAgainIfTimedOut(
+        _ ticket: inout LockTicket, _ outcome: inout LockTicket.Outcome, _ call: CallPlan
+    ) async throws(LockError) {
+        guard outcome.exitReason == .timedOut, let first = ticket.firstAttempt, !call.hasExpired else { return }
+        await pause(after: first, of: call)
+        let previous = ticket
+        defer { previous.plan.end() }
+        ticket = try startWait(ticket.queues, call.withPlace, after: previous, onPosition: ticket.onPosition)
+        outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
+    }
+
     @inline(never) private func startWait(
-        _ queues: LockTicket.Queues?, _ call: CallPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
+        _ queues: LockTicket.Queues?, _ call: CallPlan, after previous: LockTicket? = nil,
+        onPosition: (@Sendable (QueuePosition) -> Void)?
     ) throws(LockError) -> LockTicket {
         let queue = try withScopedLabel()
         var plan = try WaitPlan(self, paths: queues?.paths, call)
-        let observed = ObservedWait.start(self)
+        let observed = previous?.observed ?? ObservedWait.start(self)
         do {
             try plan.begin(call, in: self, paths: queues?.paths)
         } catch {
@@ -111,7 +125,9 @@ final class LockQueue: Sendable {
             observed?.ended(with: error, timeout: call.timeout)
             throw error
         }
-        let ticket = LockTicket(queue, queues: queues, consume plan, observed: observed, onPosition: onPosition)
+        let ticket = LockTicket(
+            queue, queues: queues, consume plan, observed: observed, after: previous?.firstAttempt,
+            onPosition: onPosition)
         ticket.start()
         return ticket
     }
@@ -129,6 +145,10 @@ final class LockQueue: Sendable {
 
     @inline(never) private func report(_ error: LockError, of ticket: LockTicket) -> LockError {
         let error = ticket.plan.explaining(error)
+        // A call that shares a result cancels its own wait when that result arrives.
+        if let start = ticket.crowdedSince, Task.isCancelled, !configuration.sharesResult {
+            recordCancellation(in: ticket.queues, waitingSince: start)
+        }
         ticket.observed?.ended(with: error, timeout: ticket.plan.timeout)
         return error
     }

@@ -29,7 +29,7 @@ extension MachineDriver {
             QueuePosition(
                 node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
                 ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) }))
-        if view.grantCondition != .now { ticket.reservation?.advance(to: .waiting) }
+        if view.grantCondition != .now { ticket.recordWait(behind: view.ahead) }
     }
 
     func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {
@@ -78,6 +78,7 @@ extension MachineDriver {
 
     func endLease(_ reason: LossReason) { post(.leaseEnded(reason)) }
     var isEnded: Bool { withCore { $0.machine.isEnded } }
+    var isNextInLine: Bool { withCore { $0.subscriptions.heartbeatNodes != .init() } }
     var hasWaited: Bool { withCore { $0.machine.hasWaited } }
 
     func whenIdle(_ body: @escaping @Sendable () -> Void) {

@@ -122,16 +122,19 @@ struct WaitPlan: Sendable {
 
     /// Starts `wait` with everything that can end it early.
     ///
-    /// - Parameter skipCleanup: Finishes an interrupted wait before the servers confirm its cleanup.
+    /// - Parameters:
+    ///   - end: An earlier deadline than that of the plan.
+    ///   - skipCleanup: Finishes an interrupted wait before the servers confirm its cleanup.
     @inline(__always) func start(
-        _ wait: some CallWait, onInterruption handler: @escaping @Sendable (QueueMachine.ExitReason) -> Void,
+        _ wait: some CallWait, until end: Uptime? = nil,
+        onInterruption handler: @escaping @Sendable (QueueMachine.ExitReason) -> Void,
         skipCleanup: @escaping @Sendable () -> Void
     ) {
         exemptionExpiry?.observe { wait.interrupt(.shuttingDown) }
         guard let loss = enclosingLoss?.observe(skipCleanup) else {
-            return wait.start(until: limit?.end, onInterruption: handler)
+            return wait.start(until: end ?? limit?.end, onInterruption: handler)
         }
-        wait.start(until: limit?.end) { reason in
+        wait.start(until: end ?? limit?.end) { reason in
             handler(reason)
             loss.notifyAgain()
         }

@@ -9,7 +9,10 @@ extension BatchClaim {
     ///
     /// When the body finishes, this method releases any remaining items. If `body` returns normally, the items that it
     /// still holds are released as finished. Any other unreleased item is recorded as unfinished, which its next owner
-    /// can see in ``ClaimedItem/attempt`` and ``ClaimedItem/previousOwner``. A body that stops early must therefore throw.
+    /// can see in ``ClaimedItem/attempt`` and ``ClaimedItem/previousOwner``.
+    ///
+    /// Since the behaviour version `.v4`, the items that a cancelled body still holds are unfinished even if it returns,
+    /// and the method then throws `CancellationError`.
     ///
     /// - Throws: Any error thrown by ``claim(_:upTo:timeout:file:line:)`` or by `body`. If the batch is lost, throws
     ///   ``LockError/lost(_:_:token:)`` for one of the lost items. With the behaviour version `.v1`, an error of
@@ -78,6 +81,10 @@ extension ClaimedBatch: BodyRunner {
     }
 
     func removeStopHandler(_ id: BodyStopID) { removeLossHandler(id.lossHandler) }
+
+    func checkCancelledWork() throws {
+        if core.withLock(\.holdsAnyItem), !client.behavior.acceptsCancelledWork(at: path) { throw CancellationError() }
+    }
 
     func release(after end: BodyEnd) async {
         switch end {

@@ -49,7 +49,7 @@ public struct Leaders: AsyncSequence, Sendable {
     }
 
     /// The iterator of ``Leaders``.
-    public struct Iterator: AsyncIteratorProtocol {
+    public struct Iterator: AsyncIteratorProtocol, Sendable {
         fileprivate struct State {
             let client: ZooKeeperClient
             let path: NodePath
@@ -66,7 +66,7 @@ public struct Leaders: AsyncSequence, Sendable {
         /// Waits until the leader differs from the previous element, and returns the new leader.
         ///
         /// - Returns: The leader. The inner optional is `nil` if there is no leader, and the outer optional is `nil` if
-        ///   the calling task is cancelled.
+        ///   the calling task is cancelled or, since the behaviour version `.v4`, a graceful shutdown has begun.
         /// - Throws: A non-retriable `ZooKeeperError` with the code `closed`, `notAuthorized` or `tooManyWatches`.
         public mutating func next() async throws(ZooKeeperError) -> Leader?? {
             try await next(isolation: nil)
@@ -76,6 +76,12 @@ public struct Leaders: AsyncSequence, Sendable {
         public mutating func next(
             isolation actor: isolated (any Actor)?
         ) async throws(ZooKeeperError) -> Leader?? {
+            try await state.client.observe(state.path, &self) { iterator async throws(ZooKeeperError) in
+                try await iterator.nextDespiteShutdown()
+            }
+        }
+
+        mutating func nextDespiteShutdown() async throws(ZooKeeperError) -> Leader?? {
             try await cursor.next(&state) { state async throws(ZooKeeperError) in
                 let (leader, watch) = try await state.read()
                 guard state.last == nil || state.last != .some(leader) else { return (nil, watch) }

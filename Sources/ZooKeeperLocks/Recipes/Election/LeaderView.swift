@@ -23,12 +23,16 @@ extension LeaderElection {
     /// after up to 2/3 of the session timeout.
     ///
     /// Each access returns an independent sequence for one consumer. A consumer that falls behind receives only the
-    /// latest view. The sequence ends if the consuming task is cancelled, and throws the same errors as ``leaders``.
+    /// latest view. The sequence ends and throws in the same cases as ``leaders``.
     public var leaderViews: some AsyncSequence<LeaderView, any Error> & Sendable {
         let (views, continuation) = Views.makeStream(bufferingPolicy: .bufferingNewest(1))
         let publisher = Task { await publishViews(to: continuation) }
         continuation.onTermination = { _ in publisher.cancel() }
-        return views
+        guard client.behavior.endsSequencesAtShutdown else { return views }
+        return Views {
+            var views = views
+            return try await client.observe(path, &views) { views in try await views.first { _ in true } }
+        }
     }
 
     private typealias Views = AsyncThrowingStream<LeaderView, any Error>
@@ -64,7 +68,9 @@ extension LeaderElection {
     private func publishLeaders(to continuation: Views.Continuation) async -> LeaderView? {
         var last: LeaderView?
         do {
-            for try await leader in leaders {
+            // Only the consumer knows whether a shutdown applies to it.
+            var leaders = leaders.makeAsyncIterator()
+            while let leader = try await leaders.nextDespiteShutdown() {
                 let view = LeaderView(leader: leader, isStale: false)
                 continuation.yield(view)
                 last = view

@@ -85,7 +85,8 @@ public struct DistributedLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        try await acquire(CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
+        try await acquire(
+            CallPlan(timeout, on: client, waitsFirst: true), onPosition: onPosition, file: file, line: line)
     }
 
     @inline(__always) private func acquire(

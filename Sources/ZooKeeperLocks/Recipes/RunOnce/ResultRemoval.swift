@@ -7,7 +7,8 @@ extension ZooKeeperClient {
     /// The method skips a path while a caller holds or awaits its lock, and any path that has other data or children. It
     /// also removes the old paths of calls that never joined their queue. It lists `parent` in one response, which the
     /// SwiftNIO transport limits to 64 MiB, and then sends only a few requests at a time. Concurrent calls wait for a
-    /// lock named `%removal` under `parent`, which has an open ACL.
+    /// lock named `%removal` under `parent`, which has an open ACL. If a full quota leaves no room for that lock, the
+    /// method needs the `write` permission on `parent`, and returns early if another removal is running.
     ///
     /// - Returns: The number of results whose removal the servers have confirmed. After a lost connection or a busy
     ///   server, some results can remain until the next call.
@@ -44,6 +45,8 @@ struct ResultRemoval: Sendable {
     let client: ZooKeeperClient
     let parent: NodePath
     private let firstDenial = Promise<LockError>()
+    /// Resolves when another removal has replaced one without a lock.
+    private let takeover = Promise<Void>()
 
     init(client: ZooKeeperClient, parent: NodePath) { (self.client, self.parent) = (client, parent) }
 
@@ -54,47 +57,55 @@ struct ResultRemoval: Sendable {
                     .invalidArgument, operation: "remove results", path: parent,
                     detail: "the age must not be negative, but is \(age)"))
         }
-        // A recreated result has the same version as the removed one, so a second removal could mistake it for that.
-        var configuration = QueueConfiguration(recipe: .runOnce)
-        (configuration.isSingleUse, configuration.sharesResult) = (true, client.behavior.queuesOneWaiterForAResult)
-        let lock = try DistributedLock(parent.appending("%removal"), client: client, configuration: configuration)
-        return try await lock.withLock { lease in
-            let own = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
-                try await client.get(lease.node).stat
-            }
-            let cutoff = own.ctime - Int64(min(age / .milliseconds(1), 1e15).rounded(.up))
-            var names = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
+        return try await RemovalFence.with(under: parent, on: client) { fence in
+            let cutoff = fence.time - Int64(min(age / .milliseconds(1), 1e15).rounded(.up))
+            var names = try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
+                () async throws(ZooKeeperError) in
                 try await client.children(parent)[...]
             }
             var count = 0
-            while !names.isEmpty {
+            while !names.isEmpty, takeover.current == nil {
                 if client.mustStopCurrentTask { throw CancellationError() }
-                count += try await remove(names.prefix(Self.maximumPaths), writtenBy: cutoff, lease)
+                count += try await remove(names.prefix(Self.maximumPaths), writtenBy: cutoff, fence)
                 names = names.dropFirst(Self.maximumPaths)
             }
             if let denial = firstDenial.current { throw denial }
             return count
-        }
+        } ?? 0
     }
 
-    private func remove(_ names: ArraySlice<String>, writtenBy cutoff: Int64, _ lease: Lease) async throws -> Int {
+    private func remove(_ names: ArraySlice<String>, writtenBy cutoff: Int64, _ fence: RemovalFence) async throws -> Int
+    {
         let paths = names.map { parent.appending(unchecked: $0) }
-        var old = try await inspect(paths, lease) { path async throws(ZooKeeperError) -> Candidate? in
+        var old = try await inspect(paths, fence) { path async throws(ZooKeeperError) -> Candidate? in
             var stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
             if stat == nil { stat = try await unusedLock(under: path) }
+            if stat == nil { try await leaveToServersIfUnused(path, createdBy: cutoff) }
             guard let stat, stat.mtime <= cutoff else { return nil }
             return Candidate(path: path, size: Int(stat.dataLength) + 8 * path.string.utf8.count)
         }[...]
         var count = 0
         while let largest = old.map(\.size).max() {
             let part = old.prefix(max(1, Self.maximumBytes / largest))
-            let deletions = try await inspect(part.map(\.path), lease) { path async throws(ZooKeeperError) in
+            let deletions = try await inspect(part.map(\.path), fence) { path async throws(ZooKeeperError) in
                 try await self.deletions(for: path, writtenBy: cutoff)
             }
-            count += try await commit(deletions, lease)
+            count += try await commit(deletions, fence)
             old = old.dropFirst(part.count)
         }
         return count
+    }
+
+    /// Makes the servers delete a container that has never had a child, by giving it one within a single transaction.
+    /// Clients cannot distinguish such a path from an application's empty znode, which the servers keep.
+    private func leaveToServersIfUnused(_ path: NodePath, createdBy cutoff: Int64) async throws(ZooKeeperError) {
+        guard let stat = try await client.exists(path), stat.cversion == 0, stat.dataLength == 0, stat.ctime <= cutoff
+        else { return }
+        var transaction = Transaction()
+        transaction.create(path.appending(unchecked: RunOnce.lockName))
+        transaction.delete(path.appending(unchecked: RunOnce.lockName))
+        // After a failure, the next removal tries again.
+        _ = try? await client.commit(transaction)
     }
 
     /// Returns the lock's path if it has never had a contender, in which case the servers do not delete it.
@@ -126,14 +137,14 @@ struct ResultRemoval: Sendable {
     }
 
     /// Removes several results in one transaction, leaving out those that make it fail.
-    private func commit(_ deletions: [Deletion], _ lease: Lease) async throws -> Int {
+    private func commit(_ deletions: [Deletion], _ fence: RemovalFence) async throws -> Int {
         var deletions = deletions
         while !deletions.isEmpty {
-            try lease.checkHeld()
+            try fence.lease?.checkHeld()
             var transaction = Transaction()
             for (path, version) in deletions.flatMap(\.operations) { transaction.delete(path, version: version) }
             do throws(ZooKeeperError) {
-                _ = try await client.commit(lease.guard(transaction))
+                _ = try await client.commit(fence.guard(transaction))
                 return deletions.count(where: \.hasResult)
             } catch {
                 // A repeated transaction could delete a recreated result, so leave these to the next call.
@@ -143,13 +154,17 @@ struct ResultRemoval: Sendable {
                 }
                 guard let failed = error.failedOperation else { throw LockError.session(error) }
                 let owners = deletions.indices.flatMap { repeatElement($0, count: deletions[$0].operations.count) }
-                guard owners.indices.contains(failed) else { throw lease.recordDeletedNode() }
+                guard owners.indices.contains(failed) else {
+                    if let lease = fence.lease { throw lease.recordDeletedNode() }
+                    takeover.resolve(())
+                    return 0
+                }
                 deletions.remove(at: owners[failed])
                 guard error.code == .notAuthorized else { continue }
                 firstDenial.resolve(.session(error))
                 // The others probably have the same ACL, and would each cause the rest to be sent again.
                 var count = 0
-                for deletion in deletions { count += try await commit([deletion], lease) }
+                for deletion in deletions { count += try await commit([deletion], fence) }
                 return count
             }
         }
@@ -158,14 +173,15 @@ struct ResultRemoval: Sendable {
 
     /// Reads the paths concurrently, and leaves out those that the client may not read.
     private func inspect<Value: Sendable>(
-        _ paths: [NodePath], _ lease: Lease,
+        _ paths: [NodePath], _ fence: RemovalFence,
         _ request: @escaping @Sendable (NodePath) async throws(ZooKeeperError) -> Value?
     ) async throws -> [Value] {
         try await withThrowingTaskGroup(of: Value?.self) { group in
             for path in paths {
                 group.addTask {
                     do {
-                        return try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
+                        return try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
+                            () async throws(ZooKeeperError) in
                             try await request(path)
                         }
                     } catch LockError.session(let error) where error.code == .notAuthorized {

@@ -61,7 +61,7 @@ extension RunOnce {
             switch error.code {
             // The result was deleted.
             case .noNode: return true
-            case .notAuthorized, .nodeExists: clock.recordReadDenied(below: result)
+            case .notAuthorized, .nodeExists, .quotaExceeded: clock.recordReadDenied(below: result)
             default: throw error
             }
         }
@@ -88,6 +88,6 @@ extension RunOnce {
         guard options.timeToLive != nil, .now - begin < .milliseconds(ServerClock.tolerance),
             let stat = results.lazy.compactMap({ if case .set(let stat) = $0 { stat } else { nil } }).first
         else { return }
-        client.serverClock.record(.init(zxid: stat.mzxid, time: stat.mtime), sentAt: begin)
+        client.serverClock.record(.init(zxid: stat.mzxid, time: stat.mtime), sentAt: begin, latency: .now - begin)
     }
 }

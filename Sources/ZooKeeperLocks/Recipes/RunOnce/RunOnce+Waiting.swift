@@ -52,6 +52,9 @@ extension RunOnce {
             }
             return role ?? .failure(.cancelled(path))
         }
+        if Task.isCancelled, contention.current != nil {
+            lock.queue.recordCancellation(waitingSince: Uptime(call.start))
+        }
         return try role.get()
     }
 

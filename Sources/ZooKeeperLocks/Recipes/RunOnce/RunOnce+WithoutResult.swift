@@ -3,8 +3,7 @@ extension RunOnce {
     ///
     /// This method behaves like ``value(timeout:isolation:file:line:_:)`` with an empty result, which records that the
     /// work is complete. If a process crashes after `body` has finished but before that record is stored, the next
-    /// caller runs `body` again. With the behaviour version `.v3`, a body that returns is recorded even after a
-    /// cancellation, so it must throw if it stops early.
+    /// caller runs `body` again.
     ///
     /// - Throws: Any error thrown by ``value(timeout:isolation:file:line:_:)``.
     public func run(

@@ -126,9 +126,9 @@ public struct RunOnce: Sendable {
     /// `compute` runs on the caller's actor, in its own task, which is cancelled if the lease is lost. If `compute` requests
     /// the same result, that call throws ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
     ///
-    /// With the behaviour version `.v3`, a result is stored even after a cancellation, so `compute` must throw
-    /// if it stops early. It runs at most once in each call. Earlier versions discard the result of a cancelled
-    /// computation, and repeat one during which the result was invalidated.
+    /// Since the behaviour version `.v4`, cancelling the caller does not cancel a `compute` that has started, and the call
+    /// returns its result. Without ``Options/maximumHold``, `compute` then has one more minute. It runs at most once in each
+    /// call, and its result is discarded if it returns after a loss. <doc:EarlierVersions> describes the other versions.
     ///
     /// Like a wait for a lock, this call survives connection loss and unresponsive servers. The result is stored in the
     /// child znode `result`. If that znode contains another application's data, the call leaves it unchanged and throws
@@ -164,6 +164,7 @@ public struct RunOnce: Sendable {
         _ compute: (Lease) async throws -> [UInt8]
     ) async throws -> [UInt8] {
         try plan.validate("run once", on: path)
+        let unplaced = plan
         var plan = plan
         // The first check counts as waiting too, because the reads of a stampede would delay every other lock.
         var place = try plan.takePlace(at: lock.path, on: client, metrics: lock.queue.metrics)
@@ -173,25 +174,18 @@ public struct RunOnce: Sendable {
         if let value = try value(of: decision) { return value }
         let call = Call(evaluator: evaluator, group: calls.join(path), start: begin)
         defer { calls.leave(path) }
+        var isLastTry = false
         while true {
             switch try await waitForResultOrLock(call, plan, file: file, line: line) {
             case .resolved(let decision):
                 if let value = try value(of: decision) { return value }
             case .lockAcquired(let lease):
                 place.take()?.leave()
-                var result: [UInt8]?
-                do {
-                    return try await lease.run(
-                        { lease in
-                            let bytes = try await run(compute, call, lease)
-                            result = bytes
-                            return bytes
-                        }, isolation: isolation)
-                } catch {
-                    // The lease may be lost just after the result was stored. Other callers receive that result, so
-                    // return it here too.
-                    guard case LockError.lost = error, let result else { throw error }
-                    return result
+                plan = unplaced
+                if let value = try await run(compute, call, holding: lease, isolation: isolation) { return value }
+                // After the deadline, one more try finds out what the obstacle is.
+                if plan.hasExpired, exchange(&isLastTry, with: true) {
+                    throw Timeout(path: lock.path).error(of: client)
                 }
             }
         }

@@ -44,7 +44,8 @@ struct JobRunner {
             } catch let error as LockError where error.isTimeout {
                 reporter.log(
                     .warning,
-                    "the outcome of a scheduled job could not be recorded in time, so the period may run again")
+                    "the outcome of a scheduled job has not been recorded yet; if the session ends first, the period may run again"
+                )
             } catch  where job.client.isOrderlyStop(error) {
                 return
             } catch  where job.client.behavior.waitsForChroot(after: error) {
@@ -86,7 +87,9 @@ struct JobRunner {
     private func perform<R: Sendable>(_ request: @escaping @Sendable () async throws(ZooKeeperError) -> R) async throws
         -> R
     {
-        try await CallPlan.endingAtShutdown(of: job.client, on: job.path, immediately: true) {
+        try await CallPlan.endingAtShutdown(
+            of: job.client, on: job.path, immediately: true, exemption: ShutdownExemption.none
+        ) {
             [job] () async throws(LockError) in
             try await CallPlan.unlimited.retry(with: job.client, on: job.path, request)
         }
@@ -186,13 +189,14 @@ struct JobRunner {
             try await body(Date(milliseconds: period.start), lease)
             // A body may return early because the loss has cancelled it. It may also have released the lease itself.
             try lease.checkHeld()
+            if Task.isCancelled, stop.current == nil, !job.client.behavior.acceptsCancelledWork(at: job.path) {
+                throw CancellationError()
+            }
         } catch {
             let loss = lease.currentLoss()
             failure = "\(loss.map { LockError.lost(job.path, $0, token: lease.fencingToken) } ?? error)"
             isCancelled = loss.map { $0 == .clientClosed } ?? isStopping
         }
-        // The application's work has ended, so it is not at fault if recording the outcome outlasts the lease.
-        _ = lease.currentLoss(.ended)
         stop.resolve(nil)
         stopObserver.cancel()
         let now = readClock()

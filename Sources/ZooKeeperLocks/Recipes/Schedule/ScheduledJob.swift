@@ -126,8 +126,8 @@ public struct ScheduledJob: Sendable {
     ///   - file: The caller's file, which identifies the job in log messages about its lease.
     ///   - line: The caller's line, which is logged with `file`.
     ///   - body: The work for one period. It receives the period's scheduled time and the lease, and is cancelled if
-    ///     the lease is lost or an operator stops the run. Otherwise, returning completes the period, so a body that
-    ///     stops early must throw. Its errors are logged and recorded, but not rethrown.
+    ///     the lease is lost or an operator stops the run. Returning completes the period, but since the behaviour
+    ///     version `.v4` not after a cancellation. Its errors are logged and recorded, but not rethrown.
     /// - Throws: ``LockError/session(_:)`` if a permission is missing, the client is closed, or the job's record has an
     ///   unknown format.
     public func run(

@@ -12,7 +12,7 @@ import Darwin
 ///
 /// ```swift
 /// let ensemble = MemoryEnsemble()
-/// let client = try await ensemble.connect()
+/// let client = try await ensemble.connect(.init(servers: "memory:2181", behaviorVersion: .v4))
 /// try await client.lock("/lock").withLock { lease in print(lease.fencingToken) }
 /// try await ensemble.expireSession(of: client)
 /// ```
@@ -83,16 +83,14 @@ public final class MemoryEnsemble: Sendable {
         runtime = MemoryRuntime(configuration)
     }
 
-    /// The default configuration for clients of this ensemble. It does not refer to a real server.
-    public static var configuration: ZooKeeperClient.Configuration { .init(servers: "memory:2181") }
-
     /// Connects a client to this ensemble. Close it as you would any other client.
     ///
     /// - Parameter configuration: The client configuration, as for `ZooKeeperClient.connect(_:)`. Its hosts are
     ///   ignored, but its chroot is used. Call ``createRoot(_:acl:)`` to create the chroot.
     /// - Throws: Any error thrown by `ZooKeeperClient.connect(_:)`.
+    @_disfavoredOverload
     public func connect(
-        _ configuration: ZooKeeperClient.Configuration = MemoryEnsemble.configuration
+        _ configuration: ZooKeeperClient.Configuration = .init(servers: "memory:2181", behaviorVersion: .v1)
     ) async throws(ZooKeeperError) -> ZooKeeperClient {
         let root = try Self.root(of: configuration)
         let (runtime, owner) = (runtime, runtime.reserveNumber())
@@ -123,15 +121,16 @@ public final class MemoryEnsemble: Sendable {
         guard root != .root else { return }
         guard configuration.chrootWarning == nil else { return try await connect(configuration).close() }
         var withoutChroot = configuration
-        withoutChroot.servers = Self.configuration.servers
+        withoutChroot.servers = "memory:2181"
         try await connect(withoutChroot).close(afterCreating: root, acl: acl)
     }
 
     /// Connects a client, runs `body` with it and always closes it afterwards, like `ZooKeeperClient.with`.
     ///
     /// - Throws: Any error thrown by ``connect(_:)`` or by `body`.
+    @_disfavoredOverload
     public func with<R>(
-        _ configuration: ZooKeeperClient.Configuration = MemoryEnsemble.configuration,
+        _ configuration: ZooKeeperClient.Configuration = .init(servers: "memory:2181", behaviorVersion: .v1),
         isolation: isolated (any Actor)? = #isolation,
         _ body: (ZooKeeperClient) async throws -> sending R
     ) async throws -> sending R {

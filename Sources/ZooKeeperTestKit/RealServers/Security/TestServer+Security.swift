@@ -3,13 +3,17 @@ public import ZooKeeper
 import _ZooKeeperMutex
 
 extension TestServer {
-    /// A configuration with which a client can connect to this server.
+    /// Returns a configuration with which a client can connect to this server.
     ///
     /// With TLS, it trusts ``authority``, and in mutual mode it presents a certificate for `CN=client`. With DIGEST-MD5,
     /// it authenticates as the alphabetically first user. With Kerberos, the process must also have a ticket or a keytab.
-    public var clientConfiguration: ZooKeeperClient.Configuration {
-        security.withLock { $0 }.clientConfiguration(ports: [port])
+    public func clientConfiguration(behaviorVersion: ZooKeeperClient.BehaviorVersion) -> ZooKeeperClient.Configuration {
+        security.withLock { $0 }.clientConfiguration(ports: [port], behaviorVersion)
     }
+
+    /// The ``clientConfiguration(behaviorVersion:)`` for `.v1`.
+    @available(*, deprecated, message: "use clientConfiguration(behaviorVersion: .v4); this form selects .v1")
+    public var clientConfiguration: ZooKeeperClient.Configuration { clientConfiguration(behaviorVersion: .v1) }
 
     /// The certificate authority that this server trusts and that issued its first certificate, or `nil` without TLS.
     ///
@@ -33,7 +37,7 @@ extension TestServer {
     }
 
     /// Replaces the server's DIGEST-MD5 users and their passwords, with effect from the next ``restart()``.
-    /// ``clientConfiguration`` changes immediately.
+    /// ``clientConfiguration(behaviorVersion:)`` changes immediately.
     ///
     /// - Throws: `invalidConfiguration` if the server does not use DIGEST-MD5, or if `users` is not valid for
     ///   ``SASLMode/digestMD5(users:)``.
@@ -60,11 +64,15 @@ extension TestServer {
 }
 
 extension TestEnsemble {
-    /// A configuration with which a client can connect to all members. It has the credentials of the first member's
-    /// ``TestServer/clientConfiguration``.
-    public var clientConfiguration: ZooKeeperClient.Configuration {
-        members[0].security.withLock { $0 }.clientConfiguration(ports: members.map(\.port))
+    /// Returns a configuration with which a client can connect to all members. It has the credentials of the first member's
+    /// ``TestServer/clientConfiguration(behaviorVersion:)``.
+    public func clientConfiguration(behaviorVersion: ZooKeeperClient.BehaviorVersion) -> ZooKeeperClient.Configuration {
+        members[0].security.withLock { $0 }.clientConfiguration(ports: members.map(\.port), behaviorVersion)
     }
+
+    /// The ``clientConfiguration(behaviorVersion:)`` for `.v1`.
+    @available(*, deprecated, message: "use clientConfiguration(behaviorVersion: .v4); this form selects .v1")
+    public var clientConfiguration: ZooKeeperClient.Configuration { clientConfiguration(behaviorVersion: .v1) }
 
     /// The certificate authority that all members share, or `nil` without TLS.
     public var authority: TestCertificateAuthority? { members[0].authority }

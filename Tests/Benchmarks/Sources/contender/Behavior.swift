@@ -4,7 +4,7 @@ import ZooKeeperLocks
 
 extension ZooKeeperClient.BehaviorVersion {
     /// Oldest first.
-    static let known: [Self] = [.v1, .v2, .v3]
+    static let known: [Self] = [.v1, .v2, .v3, .v4]
 
     /// The version in `ZOOKEEPER_LOCKS_BEHAVIOR`, or else the newest. It is `nil` if the variable has an unknown value.
     static var selected: Self? {

@@ -26,9 +26,10 @@ actor Sessions {
 
     /// Returns a client outside the pool, which uses all servers by default.
     func connect(to server: String? = nil, waitingLimit: Int?) async throws -> ZooKeeperClient {
-        var configuration = ZooKeeperClient.Configuration(servers: server ?? servers.joined(separator: ","))
+        var configuration = ZooKeeperClient.Configuration(
+            servers: server ?? servers.joined(separator: ","), behaviorVersion: behavior)
         configuration.sessionTimeout = timeout
-        configuration.behaviorVersion = behavior
+
         configuration.logger.logLevel = .error
         configuration.maximumWaitingCalls = waitingLimit
         return try await ZooKeeperClient.connect(configuration)

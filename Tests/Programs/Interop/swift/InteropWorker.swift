@@ -81,9 +81,10 @@ import ZooKeeperLocks
     }
 
     static func configuration(servers: String) -> ZooKeeperClient.Configuration {
+        #if RELEASED_LIBRARY
         var configuration = ZooKeeperClient.Configuration(servers: servers)
-        #if !RELEASED_LIBRARY
-        configuration.behaviorVersion = .fromEnvironment
+        #else
+        var configuration = ZooKeeperClient.Configuration(servers: servers, behaviorVersion: .fromEnvironment)
         #endif
         configuration.logger.logLevel = .critical
         configuration.sessionTimeout = .seconds(10)

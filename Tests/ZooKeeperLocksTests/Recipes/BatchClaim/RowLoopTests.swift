@@ -83,6 +83,7 @@ import ZooKeeperTestKit
 
     @Test(arguments: [false, true], [false, true])
     func cancelledWorkerRecordsFinishedItems(shutsDown: Bool, stopsEarly: Bool) async throws {
+        let leavesWork = stopsEarly || testedBehavior.number >= 4
         try await ensemble.with(configuration) { client in
             let started = Recorder<Bool>()
             let worker = Task {
@@ -98,11 +99,11 @@ import ZooKeeperTestKit
             try await waitUntil { client.isShuttingDown == shutsDown }
             worker.cancel()
             let result: Void? = try? await worker.value
-            #expect((result == nil) == stopsEarly)
+            #expect((result == nil) == leavesWork)
             await shutdown.value
         }
         let unfinished = try await ensemble.with { try await $0.batchClaim("/jobs").entries().map(\.id) }
-        #expect(unfinished == (stopsEarly ? ["b"] : []))
+        #expect(unfinished == (leavesWork ? ["b"] : []))
     }
 
     @Test func rowThatCannotBeReadIsAbandoned() async throws {

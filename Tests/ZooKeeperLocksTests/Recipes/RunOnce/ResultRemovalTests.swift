@@ -102,4 +102,41 @@ import ZooKeeperTestKit
             #expect(attempts.all.contains(.delete(result, version: 0)) && attempts.all.count < 30 * 8)
         }
     }
+
+    @Test(arguments: [false, true]) func removalWithoutRoomForItsLockStopsOnceAnotherBegins(otherHasRoom: Bool)
+        async throws
+    {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { slow, slowRequests in
+            try await ensemble.with { client, requests in
+                let once = try client.runOnce("/keys/a")
+                try await client.create("/keys")
+                try await once.run { _ in }
+                slowRequests.setRule {
+                    $0.entryCount > 0
+                        ? .reject(.quotaExceeded)
+                        : $0.operations.contains(.delete(once.result, version: 0)) ? .pause : .forward
+                }
+                let removal = Task { try await slow.removeRunOnceResults(under: "/keys", olderThan: .zero) }
+                try await waitUntil { !slowRequests.held.isEmpty }
+                requests.setRule { $0.entryCount > 0 && !otherHasRoom ? .reject(.quotaExceeded) : .forward }
+                #expect(try await client.removeRunOnceResults(under: "/keys", olderThan: .zero) == 1)
+                requests.resume()
+                _ = try await once.value { _ in [2] }
+                slowRequests.resume()
+                #expect(try await removal.value == 0)
+                #expect(try await once.current() == [2])
+            }
+        }
+    }
+
+    @Test func containerThatNeverHadAChildIsRemovedButAnEmptyZnodeStays() async throws {
+        try await MemoryEnsemble(containerCheckInterval: .milliseconds(20)).with { client in
+            for path in ["/keys", "/keys/flag"] { try await client.create(path) }
+            try await client.create("/keys/broken", mode: .container)
+            try await client.removeRunOnceResults(under: "/keys", olderThan: .zero)
+            try await waitUntil { try await client.exists("/keys/broken") == nil }
+            #expect(try await client.exists("/keys/flag") != nil)
+        }
+    }
 }

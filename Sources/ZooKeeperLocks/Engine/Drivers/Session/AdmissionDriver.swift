@@ -57,7 +57,9 @@ final class AdmissionDriver: Sendable {
     func request(_ demand: AdmissionDemand, for waiter: Waiter, in session: Session) -> (Reservation, Start) {
         // In a session that has ended, the call's requests fail with the reason for that.
         var (ticket, start) = (Queue.Ticket.max, Start(event: .admitted))
+        var arrival: Uptime?
         withState(in: session) { state, conditions in
+            arrival = conditions.now
             if let failure = state.queue.permanentFailure(of: demand) { return start.event = .rejected(failure) }
             let result = state.queue.request(demand, for: waiter, mayOvertake: !state.isAdmitting, conditions)
             ticket = result.ticket
@@ -65,7 +67,10 @@ final class AdmissionDriver: Sendable {
             start.event = state.shutdownStage.map { .shuttingDown($0) }
             start.needsUpdate = state.timer == nil || state.queue.isOpen(conditions) && !state.isAwaitingThread
         }
-        return (Reservation(admission: self, session: session, ticket: ticket, bytes: demand.bytes), start)
+        return (
+            Reservation(
+                admission: self, session: session, ticket: ticket, bytes: demand.bytes, arrival: arrival ?? .now), start
+        )
     }
 
     func start(_ start: Start, for waiter: Waiter, in session: Session) {

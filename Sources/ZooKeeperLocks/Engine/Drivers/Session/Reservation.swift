@@ -7,6 +7,8 @@ struct Reservation: Sendable {
     let session: Session
     let ticket: AdmissionDriver.Queue.Ticket
     let bytes: Int
+    /// When the call requested admission.
+    let arrival: Uptime
 
     func advance(to stage: AdmissionDriver.Queue.Stage) {
         admission.update(in: session) { $0.advance(ticket, to: stage, $1) }

@@ -20,6 +20,7 @@ final class SessionServices: Sendable {
     let leftovers = LeftoverNodesDriver()
     let renewals = PathRenewalDriver()
     let availability = Locked(AvailabilityCheck.History())
+    let cancellations = Locked(CancellationHistory())
     /// The path hashes of semaphores whose ACLs have kept this session from touching another client's znode.
     let deniedTouches = Locked(RecentEvents<Int>())
     /// Each session has its own seed, so that copies of one process image do not produce the same names.

@@ -8,6 +8,8 @@ final class LocalTurn: LeaseHolder {
 
     let turn: Turn
     let contender: Contender
+    /// When the task began to wait, if it found the lock crowded.
+    let crowdedSince = Locked<Uptime?>(nil)
     private let start = Uptime.now
     private let turns: ProcessTurns
     private let holdState: Locked<HoldState<LeaseEvent>>
@@ -49,6 +51,9 @@ final class LocalTurn: LeaseHolder {
     }
 
     func release() async {
+        if Task.isCancelled, let start = crowdedSince.withLock({ $0 }) {
+            contender.lockQueue.recordCancellation(waitingSince: start)
+        }
         // Only the last turn waits for the server. There is nothing to wait for if the turn passes to another task, or
         // if the process keeps the lock for a future turn.
         guard markReleased(), let departing = turns.endTurn(self) else { return }

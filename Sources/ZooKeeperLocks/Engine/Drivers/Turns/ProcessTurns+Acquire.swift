@@ -10,6 +10,21 @@ extension ProcessTurns {
             case left(QueueMachine.ExitReason, ahead: Int)
             /// The shared contender failed to enter the queue, or was withdrawn from it.
             case contenderExited(QueueMachine.ExitReason, Contender)
+
+            var contender: Contender? {
+                switch self {
+                case .granted(let turn): turn.contender
+                case .contenderExited(_, let contender): contender
+                case .left: nil
+                }
+            }
+
+            var isTimeout: Bool {
+                switch self {
+                case .left(let reason, _), .contenderExited(let reason, _): reason == .timedOut
+                case .granted: false
+                }
+            }
         }
 
         private let wait = Locked(WaitState<Outcome>())
@@ -18,19 +33,33 @@ extension ProcessTurns {
         /// Whether the task runs in a holder's body, and so keeps waiting during a graceful shutdown.
         let isForHolder: Bool
         private let turns: ProcessTurns
-        private let timeout: Duration?
+        private let limit: AdmissionDemand.Timeout?
+        let start = Uptime.now
+        let progress = Locked((deadline: WaitDeadline(), isCrowded: false))
 
         init(
             in turns: ProcessTurns, following plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?,
             maximumHold: Duration?
         ) {
             self.onPosition = onPosition
-            (self.turns, self.maximumHold, isForHolder, timeout) = (turns, maximumHold, plan.isForHolder, plan.timeout)
+            (self.turns, self.maximumHold, isForHolder) = (turns, maximumHold, plan.isForHolder)
+            limit = plan.onlyIfAvailable ? nil : plan.limit
         }
 
         func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
 
-        func takeOvertime() -> Duration? { turns.waitingContender?.ticket.takeOvertime(after: timeout) }
+        func takeOvertime() -> Duration? {
+            let ticket = turns.waitingContender?.ticket
+            var isCrowded: Bool {
+                progress.withLock { $0.isCrowded }
+                    && Overtime.isCrowded(ahead: turns.state.withLock { $0.machine.waiters.count }, policy: .exclusive)
+            }
+            var deadline = progress.withLock { $0.deadline }
+            defer { progress.withLock { $0.deadline = deadline } }
+            return deadline.extend(limit: limit, at: .now, isInCrowd: isCrowded || ticket?.isInCrowd == true) {
+                ticket?.takeOvertime(after: $0)
+            }
+        }
 
         func grant(_ turn: LocalTurn) {
             // Measure the hold from now rather than from when the task resumes, because that task may itself be stuck.
@@ -75,15 +104,30 @@ extension ProcessTurns {
 
     private func wait(
         _ share: Share, _ lockQueue: LockQueue, _ call: CallPlan,
-        _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
+        _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int,
+        after previous: AdmissionDemand.Timeout? = nil
     ) async throws(LockError) -> Lease {
         var plan = try WaitPlan(lockQueue, call)
         defer { plan.end() }
         do throws(LockError) {
             try plan.begin(call, in: lockQueue)
-            let (wait, ahead) = try startWait(share, lockQueue, following: plan, onPosition)
-            switch await wait.outcome(endsWithService: plan.endsWithService) {
-            case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
+            let (wait, ahead) = try startWait(share, lockQueue, following: plan, isFirst: previous == nil, onPosition)
+            let outcome = await wait.outcome(endsWithService: plan.endsWithService)
+            let (deadline, isCrowded) = wait.progress.withLock { $0 }
+            let crowdedSince =
+                previous.map { $0.end - $0.length }
+                ?? (isCrowded || outcome.contender?.ticket.crowdedSince != nil ? wait.start : nil)
+            if Task.isCancelled, let crowdedSince { lockQueue.recordCancellation(waitingSince: crowdedSince) }
+            if outcome.isTimeout, let first = deadline.firstAttempt, !call.hasExpired {
+                // The lock may have been granted after the last task had stopped waiting.
+                if let contender = outcome.contender, contender.exitInfo == nil { await contender.release() }
+                await lockQueue.pause(after: first, of: call)
+                return try await self.wait(share, lockQueue, call.withPlace, onPosition, file, line, after: first)
+            }
+            switch outcome {
+            case .granted(let turn):
+                turn.crowdedSince.withLock { $0 = crowdedSince }
+                return Lease(of: turn, token: turn.turn.token, file: file, line: line)
             case .left(.timedOut, _) where plan.onlyIfAvailable: throw noResponseError()
             case .left(.timedOut, let left):
                 throw await timeoutError(behind: left, after: .init(behind: ahead), plan.limit)
@@ -98,7 +142,7 @@ extension ProcessTurns {
 
     /// Requests a turn, and returns the wait for it and the number of tasks ahead.
     @inline(never) private func startWait(
-        _ share: Share, _ lockQueue: LockQueue, following plan: WaitPlan,
+        _ share: Share, _ lockQueue: LockQueue, following plan: WaitPlan, isFirst: Bool,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?
     ) throws(LockError) -> (Waiter, ahead: Int) {
         if lockQueue.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
@@ -113,7 +157,12 @@ extension ProcessTurns {
             guard heldNode == nil else { throw .timedOut(lockQueue.path, ahead: ahead, holder: nil) }
             throw Timeout(path: lockQueue.path, ahead: ahead, wasBlocked: true).error(of: lockQueue.client)
         case .waits(let ticket, let ahead):
-            plan.start(waiter) { [self] in
+            let services = isFirst ? lockQueue.client.currentSession?.services : nil
+            let first = services.flatMap { lockQueue.firstAttempt(timeout: plan.timeout, $0) }
+            waiter.progress.withLock {
+                $0 = (WaitDeadline(firstAttempt: first), Overtime.isCrowded(ahead: ahead, policy: .exclusive))
+            }
+            plan.start(waiter, until: first?.end) { [self] in
                 leave(ticket, $0)
             } skipCleanup: { [self] in
                 // The last task that stops waiting also waits for the contender to leave the queue.

@@ -57,12 +57,15 @@ extension CallPlan {
     /// Runs `requests`. A graceful shutdown lets them finish while the servers respond, and otherwise ends the call like a
     /// wait in a queue.
     ///
-    /// - Parameter immediately: Whether any shutdown ends the call, even if the servers respond or the caller is a holder.
+    /// - Parameters:
+    ///   - immediately: Whether a shutdown ends the call even if the servers respond.
+    ///   - exemption: Replaces the exemption of the calling task.
     static func endingAtShutdown<Value: Sendable>(
         of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", immediately: Bool = false,
+        exemption: ShutdownExemption? = nil,
         _ requests: @escaping @Sendable () async throws(LockError) -> Value
     ) async throws(LockError) -> Value {
-        let exemption = immediately ? .none : ShutdownExemption(for: [path], on: client)
+        let exemption = exemption ?? ShutdownExemption(for: [path], on: client)
         if exemption.fromService, exemption.fromClient { return try await requests() }
         let (wakeUp, hasEnded) = (Promise<Void>(), Promise<Void>())
         // A task retains its own result for a moment, which would delay the release of a batch that the caller drops.
@@ -84,6 +87,7 @@ extension CallPlan {
                 while (try? await Task.sleep(for: exchange(&pause, with: .milliseconds(100)))) != nil {
                     let isSilent = client.state != .connected || client.silence >= Contender.cleanupTimeout
                     if exemption.endsWait(on: client), immediately || isSilent { hasEnded.resolve(()) }
+                    if let session = client.currentSession { await client.sleep(until: Promise(), in: session) }
                 }
             }
             await hasEnded.value()
@@ -125,5 +129,13 @@ extension ZooKeeperClient {
         } onShutdown: {
             wakeUp.resolve(())
         }
+    }
+
+    /// Like ``sleep(until:in:)``, for a length of time.
+    func sleep(for pause: Duration) async {
+        let wakeUp = Promise<Void>()
+        let timer = TimerThread.shared.schedule(at: .now + pause) { wakeUp.resolve(()) }
+        defer { TimerThread.shared.cancel(timer) }
+        await sleep(until: wakeUp)
     }
 }

@@ -8,22 +8,34 @@ struct CallPlan: Sendable {
     let timeout: Duration?
     /// Whether the call counts as waiting between its steps too; see ``takePlace(at:on:metrics:operation:)``.
     private(set) var hasPlace = false
+    /// Whether the call's wait is its first step, which then need not read the clock again.
+    private var waitsFirst = false
     let deadline: Uptime?
 
     static var unlimited: CallPlan { CallPlan(within: nil) }
 
     /// Creates the plan for a caller's timeout.
-    init(_ timeout: Duration?, on client: ZooKeeperClient) { self.init(within: client.behavior.timeout(timeout)) }
+    init(_ timeout: Duration?, on client: ZooKeeperClient, waitsFirst: Bool = false) {
+        self.init(within: client.behavior.timeout(timeout))
+        self.waitsFirst = waitsFirst
+    }
 
     /// Creates the plan for a limit of the library's own.
     init(within limit: Duration?) { (timeout, deadline) = (limit, limit.map { .now + $0.bounded }) }
+
+    /// The plan for a further step of a call that still occupies its place.
+    var withPlace: CallPlan {
+        var plan = self
+        (plan.hasPlace, plan.waitsFirst) = (true, false)
+        return plan
+    }
 
     var waits: Bool { timeout != .zero }
     var hasExpired: Bool { deadline.map { $0 <= .now } ?? false }
 
     /// Returns the timeout for a step that starts now. It is zero if only a last try remains.
     func remainder(on client: ZooKeeperClient) -> Duration? {
-        guard let timeout, timeout > .zero, let left = deadline.map({ $0 - .now }),
+        guard !waitsFirst, let timeout, timeout > .zero, let left = deadline.map({ $0 - .now }),
             timeout.bounded - left > .milliseconds(1)
         else { return timeout }
         return client.behavior.timeout(max(left, .milliseconds(1)))

@@ -14,7 +14,7 @@ protocol CallWait: AnyObject, Sendable {
 
     func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R
 
-    /// Returns how much longer to wait now that the deadline has passed, or `nil` to time out.
+    /// Called when the deadline has passed. Returns how much longer to wait before the next call, or `nil` to time out.
     func takeOvertime() -> Duration?
 }
 
@@ -63,7 +63,7 @@ extension CallWait {
         guard let overtime = takeOvertime() else { return interrupt(.timedOut) }
         withWaitState { state in
             guard !state.isFinished else { return }
-            state.timer = TimerThread.shared.schedule(atUptime: .now + overtime) { self.interrupt(.timedOut) }
+            state.timer = TimerThread.shared.schedule(atUptime: .now + overtime) { self.deadlinePassed() }
         }
     }
 

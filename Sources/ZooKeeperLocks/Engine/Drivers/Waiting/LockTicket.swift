@@ -19,6 +19,13 @@ final class LockTicket: CallWait, AdmissionWaiter {
         /// The contender has been granted the lock, or has exited.
         case entered(Contender)
         case neverEntered(QueueMachine.ExitReason, AdmissionDelay?)
+
+        var exitReason: QueueMachine.ExitReason? {
+            switch self {
+            case .entered(let contender): contender.exitInfo?.reason
+            case .neverEntered(let reason, _): reason
+            }
+        }
     }
 
     private struct State {
@@ -31,6 +38,11 @@ final class LockTicket: CallWait, AdmissionWaiter {
         /// Whether a call that found no room has made its session check the count.
         var hasAudited = false
         var hasOvertime = false
+        /// Set until the call first requests admission, unless that is already its second attempt.
+        var mayMakeTwoAttempts: Bool
+        var deadline = WaitDeadline()
+        /// When the call began to wait, if it has found its queue crowded.
+        var crowdedSince: Uptime?
         var isEnded = false
     }
 
@@ -43,11 +55,15 @@ final class LockTicket: CallWait, AdmissionWaiter {
     private let wait = Locked(WaitState<Outcome>())
     private let state: Locked<State>
 
+    /// - Parameter previous: The call's first attempt, if this is the second.
     init(
         _ lockQueue: LockQueue, queues: Queues? = nil, _ plan: consuming WaitPlan, observed: ObservedWait? = nil,
-        onPosition: (@Sendable (QueuePosition) -> Void)?
+        after previous: AdmissionDemand.Timeout? = nil, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
-        state = Locked(State(depth: plan.caller.depth))
+        state = Locked(
+            State(
+                depth: plan.caller.depth, mayMakeTwoAttempts: previous == nil,
+                crowdedSince: previous.map { $0.end - $0.length }))
         (self.lockQueue, self.queues, self.observed) = (lockQueue, queues, observed)
         self.plan = consume plan
         self.onPosition = onPosition
@@ -55,6 +71,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
 
     var client: ZooKeeperClient { lockQueue.client }
     var reservation: Reservation? { state.withLock { $0.reservation } }
+    var crowdedSince: Uptime? { state.withLock { $0.crowdedSince } }
+    var firstAttempt: AdmissionDemand.Timeout? { state.withLock { $0.deadline.firstAttempt } }
 
     func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
 
@@ -63,7 +81,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         if Task.isCancelled { return abandon(.cancelled) }
         if plan.limit?.length == .zero { return abandon(.timedOut) }
         requestAdmission()
-        plan.start(self) { [self] in
+        plan.start(self, until: firstAttempt?.end) { [self] in
             abandon($0)
         } skipCleanup: { [self] in
             state.withLock { $0.contender }?.driver.cleanupTimedOut()
@@ -73,7 +91,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
     /// Builds the contender that the tasks of a process share. No task waits for this ticket.
     func sharedContender(onReport: @escaping @Sendable (Contender.Report) -> Void) -> Contender {
         let contender = Contender(self, driver: QueueDriver(self, takesTurns: true), onReport: onReport)
-        state.withLock { $0.contender = contender }
+        state.withLock { ($0.contender, $0.mayMakeTwoAttempts) = (contender, false) }
         return contender
     }
 
@@ -106,6 +124,13 @@ final class LockTicket: CallWait, AdmissionWaiter {
         let start = state.withLock { state -> AdmissionDriver.Start? in
             guard !state.isEnded else { return nil }
             demand.caller.depth = state.depth
+            if exchange(&state.mayMakeTwoAttempts, with: false),
+                let first = lockQueue.firstAttempt(in: queues, timeout: plan.timeout, services)
+            {
+                (state.deadline.firstAttempt, demand.timeout, demand.avoidsLongQueue) = (
+                    first, first, lockQueue.policy.claim != .read
+                )
+            }
             let (reservation, start) = services.admission.request(demand, for: self, in: session)
             state.reservation = reservation
             return start
@@ -167,19 +192,46 @@ final class LockTicket: CallWait, AdmissionWaiter {
         }
     }
 
+    /// Called with the number of contenders ahead, whenever a listing shows that the call must wait.
+    func recordWait(behind ahead: Int) {
+        let isCrowded = Overtime.isCrowded(ahead: ahead, policy: lockQueue.policy)
+        let reservation = state.withLock { state in
+            if isCrowded, state.crowdedSince == nil { state.crowdedSince = state.reservation?.arrival }
+            return state.reservation
+        }
+        reservation?.advance(to: .waiting)
+    }
+
     // MARK: Ending
 
     func fail(_ failure: RequestFailure) { abandon(.failed(failure, operation: "acquire")) }
 
-    func takeOvertime() -> Duration? { takeOvertime(after: plan.timeout) }
+    func takeOvertime() -> Duration? {
+        guard
+            var deadline = state.withLock({ $0.contender == nil && $0.deadline.firstAttempt == nil ? nil : $0.deadline }
+            )
+        else { return nil }
+        defer { state.withLock { $0.deadline = deadline } }
+        return deadline.extend(limit: plan.limit, at: .now, isInCrowd: isInCrowd, overtime: takeOvertime(after:))
+    }
 
-    func takeOvertime(after timeout: Duration?) -> Duration? {
-        guard let driver = state.withLock({ $0.contender })?.driver, let timeout, driver.hasWaited,
+    /// Whether the call is in a crowd, and not yet next in line.
+    var isInCrowd: Bool {
+        guard client.isServerResponding else { return false }
+        guard let driver = state.withLock({ $0.contender })?.driver else {
+            return if case .contenders = reservation?.delay { true } else { false }
+        }
+        return crowdedSince != nil && !driver.isNextInLine
+            && Overtime.waiters(among: driver.contendersAhead, policy: lockQueue.policy) > 0
+    }
+
+    func takeOvertime(after timeout: Duration) -> Duration? {
+        guard let driver = state.withLock({ $0.contender })?.driver, !plan.onlyIfAvailable, driver.hasWaited,
             client.isServerResponding, let roundTrip = reservation?.writeLatency
         else { return nil }
         let overtime = Overtime.length(
             timeout: timeout, ahead: driver.contendersAhead, policy: lockQueue.policy, roundTrip: roundTrip,
-            random: .random(in: 0..<1))
+            mayExceedTimeout: client.behavior.extendsShortTimeouts, random: .random(in: 0..<1))
         // Tasks that take turns share this ticket, and another one may still be in its overtime.
         if overtime != nil { state.withLock { $0.hasOvertime = true } }
         return overtime
@@ -194,7 +246,13 @@ final class LockTicket: CallWait, AdmissionWaiter {
         let (contender, wasEnded) = state.withLock { ($0.contender, exchange(&$0.isEnded, with: $0.contender == nil)) }
         if let contender { return contender.abandonWait(reason) }
         guard !wasEnded else { return }
-        let delay = reason == .timedOut ? state.withLock { $0.reservation.take() }?.expire() : nil
+        let reservation = state.withLock { $0.reservation.take() }
+        let delay = reservation?.expire()
+        if reason == .cancelled, case .contenders(let count) = delay,
+            Overtime.isCrowded(ahead: count, policy: lockQueue.policy)
+        {
+            state.withLock { $0.crowdedSince = $0.crowdedSince ?? reservation?.arrival }
+        }
         end()
         finish(.neverEntered(reason, delay))
     }

@@ -8,21 +8,31 @@ enum Overtime {
     /// This comes out of the time that a call may spend leaving its queue.
     static let maximum = Duration.milliseconds(500)
 
+    /// Returns how many of the contenders ahead must be waiting too.
+    static func waiters(among ahead: Int, policy: QueuePolicy) -> Int {
+        guard let total = policy.permits, case .permits(let count) = policy.claim else { return ahead - 1 }
+        return ahead - total / max(count, 1)
+    }
+
+    static func isCrowded(ahead: Int, policy: QueuePolicy) -> Bool { waiters(among: ahead, policy: policy) >= 4 }
+
     /// Returns `nil` if the waiter should leave on time.
     ///
     /// - Parameters:
     ///   - ahead: The contenders that the waiter found ahead of it. Those that wait have arrived within one `timeout`.
+    ///   - mayExceedTimeout: Whether a very short timeout gets the time that a waiter needs to learn that it is first.
     ///   - random: A uniformly distributed number in `0..<1`.
-    static func length(timeout: Duration, ahead: Int, policy: QueuePolicy, roundTrip: Duration, random: Double)
-        -> Duration?
-    {
-        let holders =
-            if let total = policy.permits, case .permits(let count) = policy.claim { total / max(count, 1) } else { 1 }
-        guard ahead - holders >= 4, timeout > .zero else { return nil }
+    static func length(
+        timeout: Duration, ahead: Int, policy: QueuePolicy, roundTrip: Duration, mayExceedTimeout: Bool = false,
+        random: Double
+    ) -> Duration? {
+        let holders = ahead - waiters(among: ahead, policy: policy)
+        guard isCrowded(ahead: ahead, policy: policy), timeout > .zero else { return nil }
         // Both rates are per round trip. A permit passes through a queue at most once in about six round trips.
         let (arrivals, sustainable) = (roundTrip / timeout * Double(ahead - holders), 1 + Double(holders) / 6)
         let share = min(sustainable / arrivals, 1)
         guard arrivals >= 0.25, random < share else { return nil }
-        return min(roundTrip * 16, timeout, maximum) * (random / share)
+        return min(roundTrip * 16, mayExceedTimeout ? max(timeout, roundTrip * 12) : timeout, maximum)
+            * (random / share)
     }
 }

@@ -82,11 +82,8 @@ package struct JobLedger: Sendable {
 
     /// Records the outcome of an attempt. Cancellation does not interrupt this call.
     ///
-    /// The write is retried for two session timeouts, even after the lease has expired locally. The servers accept it
-    /// for as long as the runner's znode exists, and giving up would make another instance repeat finished work.
-    ///
-    /// If the job runs inside another body and that body loses its lease, the call returns immediately. The write then
-    /// continues in the background, and the job's lock is released after it.
+    /// In an outage, the call times out after two session timeouts, and the write continues in the background; see
+    /// ``Lease/record(waitingFor:_:)``. If an enclosing body loses its lease, the call returns immediately.
     ///
     /// - Parameters:
     ///   - failure: The description of the error, or `nil` if the period is complete.
@@ -98,30 +95,18 @@ package struct JobLedger: Sendable {
     ) async throws(LockError) {
         let duration = duration ?? .now - attempt.start
         let plan = CallPlan(within: (lease.contender.session?.timeout ?? .zero) * 2)
-        let outcome = Promise<LockError?>()
-        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { outcome.resolve(nil) }
-        defer { enclosingLoss?.end() }
-        let defersRelease = enclosingLoss != nil && lease.deferRelease()
-        Task.detached {
-            var writeError: LockError?
-            do throws(LockError) {
-                var state = attempt.state
-                let isWritten = try await plan.retry(with: client, on: path) {
-                    () async throws(ZooKeeperError) in
-                    try await updateLatestAttempt(in: &state, holding: lease) {
-                        $0.finished(after: duration, failure: failure, isCancelled: isCancelled)
-                    }
+        let outcome = await lease.record(waitingFor: plan.timeout) { () async throws(LockError) in
+            var state = attempt.state
+            let isWritten = try await CallPlan.unlimited.retry(with: client, on: path) {
+                () async throws(ZooKeeperError) in
+                try await updateLatestAttempt(in: &state, holding: lease) {
+                    $0.finished(after: duration, failure: failure, isCancelled: isCancelled)
                 }
-                if !isWritten {
-                    writeError = .lost(path, lease.currentLoss() ?? .nodeDeleted, token: lease.fencingToken)
-                }
-            } catch {
-                writeError = error
             }
-            if defersRelease { lease.allowRelease() }
-            outcome.resolve(writeError)
+            if !isWritten { throw .lost(path, lease.currentLoss() ?? .nodeDeleted, token: lease.fencingToken) }
         }
-        if let error = await outcome.value() { throw error }
+        if outcome == nil, plan.hasExpired { throw Timeout(path: path).error(of: client) }
+        try outcome?.get()
     }
 
     /// Writes a change to the runner's own attempt. If an operator has stopped the attempt, `state` is read again.

@@ -31,4 +31,11 @@ import Testing
         let longest = try #require(all.max())
         #expect(Set(all).count == all.count && longest < .milliseconds(limit) && longest > .milliseconds(limit) * 0.9)
     }
+
+    @Test func veryShortTimeoutGetsSeveralRoundTrips() {
+        let length = Overtime.length(
+            timeout: .milliseconds(20), ahead: 5, policy: .exclusive, roundTrip: .milliseconds(5),
+            mayExceedTimeout: true, random: 0.5)
+        #expect(length == .milliseconds(30))
+    }
 }

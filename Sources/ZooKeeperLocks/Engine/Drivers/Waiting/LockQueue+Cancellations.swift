@@ -1,0 +1,36 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// Applies the session's ``CancellationHistory`` to the calls of one queue, or of a multi-lock's `queues`.
+extension LockQueue {
+    /// Records that a call was cancelled, in a crowded queue or in the body that followed.
+    @inline(never) func recordCancellation(in queues: LockTicket.Queues? = nil, waitingSince start: Uptime) {
+        guard client.behavior.anticipatesCancellations, !configuration.isLongRunning else { return }
+        let (locks, now) = (queues?.paths.map(\.hashValue) ?? [pathHash], Uptime.now)
+        client.currentSession?.services.cancellations.withLock {
+            for lock in locks { $0.record(lock, waitingSince: start, at: now) }
+        }
+    }
+
+    /// Returns the timeout of a call's first attempt, or `nil` if it needs only one.
+    func firstAttempt(in queues: LockTicket.Queues? = nil, timeout: Duration?, _ services: SessionServices)
+        -> AdmissionDemand.Timeout?
+    {
+        services.cancellations.withLock { history in
+            guard !history.isEmpty, timeout != .zero else { return nil }
+            let now = Uptime.now
+            let length =
+                if let queues {
+                    queues.paths.compactMap { history.firstTimeout(for: $0.hashValue, timeout: timeout, at: now) }.max()
+                } else {
+                    history.firstTimeout(for: pathHash, timeout: timeout, at: now)
+                }
+            return length.map { ($0, now + $0) }
+        }
+    }
+
+    @inline(never) func pause(after first: AdmissionDemand.Timeout, of call: CallPlan) async {
+        await client.sleep(
+            for: CancellationHistory.pause(after: first, deadline: call.deadline, at: .now, random: .random(in: 0..<1)))
+    }
+}

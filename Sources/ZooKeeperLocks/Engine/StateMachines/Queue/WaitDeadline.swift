@@ -1,0 +1,28 @@
+import ZooKeeper
+
+/// Decides whether a waiter leaves its queue when its timer fires. It is a pure value.
+struct WaitDeadline: Sendable {
+    /// Set while the call would leave a crowded queue before its own timeout; see ``CancellationHistory``.
+    @Boxed var firstAttempt: AdmissionDemand.Timeout? = nil
+    private(set) var hasUsedOvertime: Bool = false
+
+    /// Returns the time until the next decision, or `nil` if the waiter leaves now.
+    ///
+    /// - Parameters:
+    ///   - limit: The call's own timeout.
+    ///   - isInCrowd: Whether the queue is crowded, and the waiter is not next in line.
+    ///   - overtime: Returns the ``Overtime`` after a timeout of the given length.
+    mutating func extend(
+        limit: AdmissionDemand.Timeout?, at now: @autoclosure () -> Uptime, isInCrowd: @autoclosure () -> Bool,
+        overtime: (Duration) -> Duration?
+    ) -> Duration? {
+        let mayUseOvertime = !exchange(&hasUsedOvertime, with: true)
+        guard let firstAttempt else { return mayUseOvertime ? limit.flatMap { overtime($0.length) } : nil }
+        let remainder = limit.map { $0.end - now() } ?? .seconds(Int32.max)
+        guard remainder > .zero, isInCrowd() else {
+            self = WaitDeadline()
+            return remainder
+        }
+        return mayUseOvertime ? overtime(firstAttempt.length).map { min($0, remainder) } : nil
+    }
+}

@@ -1,0 +1,37 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// Keeps a caller's cancellation from work that has begun, because other callers need its result.
+final class CancellationShield: Sendable {
+    private enum Stage { case preparing, working, cancelled }
+
+    /// How long work without a `maximumHold` may continue after its caller was cancelled. Only tests change it.
+    @TaskLocal static var limit: Duration = .seconds(60)
+
+    private let lease: Lease
+    private let limit: Duration = CancellationShield.limit
+    private let stage: Locked<Stage> = Locked(.preparing)
+
+    init(for lease: Lease) { self.lease = lease }
+
+    /// Runs `work` in the lease's body, unless the caller has already been cancelled.
+    func run<Value>(_ work: () async throws -> Value) async throws -> Value {
+        let mayBegin = stage.withLock { stage in
+            if stage == .preparing { stage = .working }
+            return stage == .working
+        }
+        guard mayBegin else { throw CancellationError() }
+        // The work may use a resource that an enclosing lock protects.
+        let body = RunningBody.enclosing.last?.body
+        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { body?.cancel() }
+        defer { enclosingLoss?.end() }
+        return try await work()
+    }
+
+    /// Records the caller's cancellation, and returns whether the body continues.
+    func absorbsCancellation() -> Bool {
+        guard stage.withLock({ exchange(&$0, with: .cancelled) }) == .working else { return false }
+        if lease.contender.configuration.maximumHold == nil { lease.contender.limitHold(to: limit) }
+        return true
+    }
+}

@@ -1,0 +1,70 @@
+import Logging
+import ZooKeeper
+
+extension Lease {
+    /// Records finished work with `write`, which must check the lease's znode and retry until it is cancelled.
+    ///
+    /// The servers accept the write for as long as that znode exists, even after the lease has expired. The lock is
+    /// therefore kept until `write` ends, in the background if necessary, so that the next holder does not repeat the work.
+    ///
+    /// - Parameters:
+    ///   - limit: How long the caller and a shutdown wait, despite a cancellation or a loss. If `nil`, either of those ends
+    ///     the caller's wait. The loss of an enclosing lock always does.
+    ///   - andWhileHeld: Whether they wait beyond `limit` for as long as the lease lasts.
+    /// - Returns: `nil` if the write continues in the background.
+    func record<Value: Sendable>(
+        waitingFor limit: Duration?, andWhileHeld: Bool = false,
+        _ write: @escaping @Sendable () async throws(LockError) -> Value
+    ) async -> Result<Value, LockError>? {
+        // The application's work has ended, so it is not at fault if the write outlasts the lease.
+        _ = currentLoss(.ended)
+        let outcome = Promise<Result<Value, LockError>?>()
+        let defersRelease = deferRelease()
+        contender.beginRecording()
+        Task.detached { [self] in
+            let result = await supervise(write) {
+                try await Task.sleep(for: limit ?? .zero)
+                if andWhileHeld { for await _ in self.events {} }
+                try Task.checkCancellation()
+                outcome.resolve(nil)
+            }
+            if case .failure(let error) = result, error.category != .lost || outcome.current != nil {
+                client.reportLimited(
+                    .error, "finished work could not be recorded, so it may run again", context: holder.logContext,
+                    metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.error": "\(error)"])
+            }
+            contender.endRecording()
+            if defersRelease { allowRelease() }
+            outcome.resolve(result)
+        }
+        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: self)?.observe { outcome.resolve(nil) }
+        defer { enclosingLoss?.end() }
+        if limit == nil, await outcome.valueUnlessCancelled() == nil { outcome.resolve(nil) }
+        return await outcome.value()
+    }
+
+    /// Runs `write` until the session ends. Once `waitUntilOverdue` has returned, a shutdown ends it too.
+    private func supervise<Value: Sendable>(
+        _ write: @escaping @Sendable () async throws(LockError) -> Value,
+        waitUntilOverdue: @escaping @Sendable () async throws -> Void
+    ) async -> Result<Value, LockError> {
+        let writer = Task { await Result(awaiting: write) }
+        let session = contender.session
+        let registration = session?.observe { if case .ended = $0 { writer.cancel() } }
+        if case .ended? = registration?.1 { writer.cancel() }
+        let monitor = Task {
+            try await waitUntilOverdue()
+            await client.sleep(until: Promise(), in: session)
+            if client.isServerResponding { try await Task.sleep(for: Contender.cleanupTimeout) }
+            writer.cancel()
+        }
+        let result = await writer.value
+        monitor.cancel()
+        if let registration { session?.removeObserver(registration.0) }
+        return result.mapError { error in
+            guard error.isCancellation || error.category == .shuttingDown else { return error }
+            return .lost(
+                path, currentLoss() ?? (client.state == .closed ? .clientClosed : .sessionExpired), token: fencingToken)
+        }
+    }
+}

@@ -1,0 +1,75 @@
+import ZooKeeper
+
+/// Lets only one removal at a time delete results under a parent.
+///
+/// A recreated result has the same version as the removed one, so a second removal could mistake it for that. A lock
+/// prevents this. In a full quota, where no znode can be created, a removal instead raises the parent's version and then
+/// checks that the lock is free. Its deletes fail once another removal has raised that version again. A removal with the
+/// lock does so only if it may write the parent and finds no data there, so that it never disturbs an application.
+struct RemovalFence: Sendable {
+    private static let lockName: String = "%removal"
+
+    /// The servers' time when the removal began, in milliseconds.
+    let time: Int64
+    let lease: Lease?
+    private let parent: NodePath
+    private let version: Int32
+
+    /// Runs `body` with a fence. Returns `nil` if the quota is full and another removal is already making room.
+    static func with(under parent: NodePath, on client: ZooKeeperClient, _ body: (RemovalFence) async throws -> Int)
+        async throws -> Int?
+    {
+        var configuration = QueueConfiguration(
+            sharesResult: client.behavior.queuesOneWaiterForAResult, recipe: .runOnce)
+        configuration.isSingleUse = true
+        let lock = try DistributedLock(parent.appending(lockName), client: client, configuration: configuration)
+        do {
+            return try await lock.withLock { lease in
+                let fence = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
+                    try await RemovalFence(holding: lease, under: parent)
+                }
+                return try await body(fence)
+            }
+        } catch LockError.session(let error) where error.code == .quotaExceeded {
+            let fence = try await CallPlan.unlimited.perform(with: client, on: parent) {
+                () async throws(ZooKeeperError) in
+                try await RemovalFence(withoutLock: lock.path, under: parent, client)
+            }
+            guard let fence else { return nil }
+            return try await body(fence)
+        }
+    }
+
+    private init(holding lease: Lease, under parent: NodePath) async throws(ZooKeeperError) {
+        (self.lease, self.parent, version) = (lease, parent, -1)
+        time = try await lease.client.get(lease.node).stat.ctime
+        guard let stat = try await lease.client.exists(parent), stat.version != 0, stat.dataLength == 0 else { return }
+        do {
+            try await lease.client.set(parent, data: [], version: stat.version)
+        } catch {
+            guard error.code == .badVersion || error.code == .notAuthorized else { throw error }
+        }
+    }
+
+    private init?(withoutLock lock: NodePath, under parent: NodePath, _ client: ZooKeeperClient)
+        async throws(ZooKeeperError)
+    {
+        do {
+            let (data, old) = try await client.get(parent)
+            let new = try await client.set(parent, data: data, version: old.version)
+            (time, lease, self.parent, version) = (new.mtime, nil, parent, new.version)
+        } catch {
+            guard error.code == .badVersion || error.code == .noNode else { throw error }
+            return nil
+        }
+        guard try await client.exists(lock)?.numChildren ?? 0 == 0 else { return nil }
+    }
+
+    /// Appends the operation that fails if another removal may have begun.
+    func `guard`(_ transaction: Transaction) -> Transaction {
+        if let lease { return lease.guard(transaction) }
+        var guarded = transaction
+        guarded.check(parent, version: version)
+        return guarded
+    }
+}

@@ -1,0 +1,102 @@
+import ZooKeeper
+
+/// Stores the outcome of a computation.
+extension RunOnce {
+    /// The number of connection losses after which the client stops resending a result, because the result itself may
+    /// be causing the server to close the connection.
+    private static let maximumConnectionLosses = 5
+    /// No usable server rejects a record of this size.
+    private static let safeRecordLength: Int = 1024
+
+    /// Publishes the result of a computation, and returns `false` if it was invalidated in the meantime.
+    func store(_ bytes: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(LockError) -> Bool {
+        let outcome = await lease.record(waitingFor: client.behavior.storageWait, andWhileHeld: true) {
+            () async throws(LockError) in
+            try await publish(.value(bytes), replacing: snapshot, lease)
+        }
+        switch outcome {
+        case .success(let isStored): return isStored
+        case .failure(let error):
+            guard client.behavior.returnsUnstoredResult(after: error) else { throw error }
+            return true
+        case nil:
+            try lease.checkHeld()
+            throw .cancelled(path)
+        }
+    }
+
+    /// Stores a result, provided that the lease's znode exists and the result's znode has not changed since the
+    /// computation started.
+    ///
+    /// - Returns: `false` if the result was invalidated during the computation.
+    func publish(
+        _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceSnapshot, _ lease: Lease
+    ) async throws(LockError) -> Bool {
+        let run = RandomUUID.next()
+        let record = RunOnceRecord(kind, run: run, owner: .current(label: options.label)).data
+        var transaction = Transaction()
+        transaction.check(lease.node)
+        if snapshot.exists {
+            transaction.set(result, data: record, version: snapshot.version)
+        } else if options.timeToLive == nil {
+            transaction.create(result, data: record, acl: options.acl)
+        } else {
+            transaction.create(result, acl: options.acl)
+            // Only the response to a `set` includes a timestamp.
+            transaction.set(result, data: record)
+        }
+        var losses = 0
+        while true {
+            let begin = ContinuousClock.now
+            do throws(ZooKeeperError) {
+                let results = try await client.commit(transaction)
+                recordTimestamp(of: results, sentAt: begin)
+                return true
+            } catch {
+                switch (error.code, error.failedOperation) {
+                case (.noNode, 0):
+                    try lease.checkHeld()
+                    throw lease.recordDeletedNode()
+                case (.nodeExists, _), (.badVersion, _), (.noNode, _):
+                    // An earlier attempt may have stored this result even though its response was lost.
+                    let found = try await CallPlan.unlimited.retry(with: client, on: path, lock: lock.path, readResult)
+                    if case .value(let bytes) = kind, found.record?.kind == .invalidated,
+                        client.behavior.acceptsSupersededResults
+                    {
+                        await offerToWaiters(.superseded(bytes, basis: snapshot.zxid), replacing: found, lease)
+                    }
+                    return found.record?.run == run
+                default:
+                    // Count only requests that were sent, because an unsent request cannot have caused the loss.
+                    if error.code == .connectionLost, error.outcomeIsUnknown, record.count > Self.safeRecordLength {
+                        losses += 1
+                    }
+                    guard error.isRetriable, losses < Self.maximumConnectionLosses else {
+                        throw error.code == .cancelled ? .cancelled(path) : .session(error)
+                    }
+                    await error.pauseIfBusy()
+                }
+            }
+        }
+    }
+
+    /// Makes a few attempts to replace an invalidation. If they fail, the waiters compute the result themselves.
+    private func offerToWaiters(_ kind: RunOnceRecord.Kind, replacing invalidation: RunOnceSnapshot, _ lease: Lease)
+        async
+    {
+        let record = RunOnceRecord(kind, run: RandomUUID.next(), owner: .current(label: options.label)).data
+        var version = invalidation.version
+        for _ in 0..<8 {
+            var transaction = Transaction()
+            transaction.set(result, data: record, version: version)
+            do throws(ZooKeeperError) {
+                try await client.commit(lease.guard(transaction))
+                return
+            } catch {
+                guard error.code == .badVersion, let found = try? await readResult(), found.record?.kind == .invalidated
+                else { return }
+                version = found.version
+            }
+        }
+    }
+}

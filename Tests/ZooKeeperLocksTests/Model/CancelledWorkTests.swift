@@ -1,0 +1,127 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// What happens to work whose body or caller is cancelled, in `.v4` and before.
+@Suite(.lightweight) struct CancelledWorkTests {
+    typealias Version = ZooKeeperClient.BehaviorVersion
+
+    private let ensemble = InterceptedEnsemble()
+    private let lines = Recorder<String>()
+    private let started = Promise<Void>()
+
+    private func with(_ version: Version = .v4, _ body: (ZooKeeperClient) async throws -> Void) async throws {
+        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version).logging(to: lines)) { client, _ in
+            try await body(client)
+        }
+    }
+
+    /// Reads a stream that ends only, and without an error, when the task is cancelled.
+    private func readRows() async {
+        let (rows, source) = AsyncStream.makeStream(of: Int.self)
+        started.resolve(())
+        for await _ in rows {}
+        source.finish()
+    }
+
+    private func waitForWarning() async throws {
+        try await waitUntil { lines.all.contains { $0.contains("may be partial") } }
+    }
+
+    @Test(arguments: [Version.v3, .v4]) func resultOfALostBodyIsDiscarded(version: Version) async throws {
+        try await with(version) { client in
+            let once = try client.runOnce("/once")
+            let result = try? await once.value { lease in
+                lease.holder.endEarly(.heldTooLong)
+                await readRows()
+                return [1]
+            }
+            let stored = try await once.current()
+            #expect(result == (version == .v4 ? nil : [1]) && stored == result)
+            if version != .v4 { try await waitForWarning() }
+        }
+    }
+
+    @Test func startedBodyOutlastsItsCancelledCaller() async throws {
+        try await with { client in
+            let (once, mayFinish) = (try client.runOnce("/once"), Promise<UInt8>())
+            let call = Task {
+                try await once.value { _ in
+                    started.resolve(())
+                    let byte = await mayFinish.value()
+                    return [Task.isCancelled ? 0 : byte]
+                }
+            }
+            await started.value()
+            call.cancel()
+            mayFinish.resolve(1)
+            let results = try await [call.value, once.current()]
+            #expect(results == [[1], [1]])
+        }
+    }
+
+    @Test func hungBodyOfACancelledCallerEndsAtTheLimit() async throws {
+        try await with { client in
+            let once = try client.runOnce("/once")
+            let call = CancellationShield.$limit.withValue(.milliseconds(20)) {
+                Task { try await once.run { _ in await readRows() } }
+            }
+            await started.value()
+            call.cancel()
+            let error = await #expect(throws: LockError.self) { try await call.value }
+            let next = try await once.value { _ in [2] }
+            #expect(error?.category == .lost && next == [2])
+        }
+    }
+
+    @Test func lossOfAnEnclosingLockCancelsAStartedBody() async throws {
+        try await with { client in
+            let once = try client.runOnce("/once", options: .init(maximumHold: .seconds(86_400)))
+            await #expect(throws: LockError.self) {
+                try await client.lock("/outer").withLock { outer in
+                    try await once.run { _ in
+                        outer.holder.endEarly(.nodeDeleted)
+                        await readRows()
+                    }
+                }
+            }
+            let stored = try await once.current()
+            #expect(stored == nil)
+        }
+    }
+
+    @Test(arguments: [Version.v3, .v4]) func cancelledJobLeavesItsPeriodIncomplete(version: Version) async throws {
+        try await with(version) { client in
+            let instance = Task {
+                try await client.schedule("/job", every: .seconds(1)).run { _, _ in await readRows() }
+            }
+            await started.value()
+            instance.cancel()
+            try await instance.value
+            let run = try #require(try await client.jobControl("/job").status()?.runs.first)
+            #expect((run.outcome == .succeeded) == (version != .v4))
+            if version != .v4 { try await waitForWarning() }
+        }
+    }
+
+    @Test(arguments: [Version.v3, .v4]) func cancelledBatchFinishesOnlyItsReleasedItems(version: Version) async throws {
+        try await with(version) { client in
+            let rows = try client.batchClaim("/rows")
+            let call = Task {
+                try await rows.withBatch(of: ["a", "b"], upTo: 2) { batch in
+                    await batch.release("a")
+                    await readRows()
+                }
+            }
+            await started.value()
+            call.cancel()
+            let outcome: Void? = try? await call.value
+            let attempts = try await rows.withBatch(of: ["a", "b"], upTo: 2) { $0.items.map(\.attempt) }
+            #expect((outcome == nil) == (version == .v4) && attempts == [1, version == .v4 ? 2 : 1])
+            if version != .v4 { try await waitForWarning() }
+        }
+    }
+}
