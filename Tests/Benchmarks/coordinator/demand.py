@@ -55,10 +55,16 @@ class Row:
     ideal: float
     # The calls that saturate an ideal implementation.
     demand: float
+    # Whether a deadline cancels each call long before its timeout.
+    is_cancelled: bool = False
 
 
 def _rows(name: str, recipe: Recipe, ideal: float, try_demand: float, try_ideal: float | None = None) -> list[Row]:
-    return [Row(f"{name}-wait", recipe, True, ideal, ideal), Row(f"{name}-try", recipe, False, try_ideal or ideal, try_demand)]
+    return [
+        Row(f"{name}-wait", recipe, True, ideal, ideal),
+        Row(f"{name}-try", recipe, False, try_ideal or ideal, try_demand),
+        Row(f"{name}-cancel", recipe, True, ideal, ideal, is_cancelled=True),
+    ]
 
 
 ROWS = [
@@ -99,7 +105,7 @@ class RowResult:
 
 
 def parse_rows(text: str) -> list[Row]:
-    """Returns the rows that a list of rows, recipes, `wait`, `try` or `all` selects."""
+    """Returns the rows that a list of rows, recipes, `wait`, `try`, `cancel` or `all` selects."""
     names = {row: {"all", row.name, *row.name.rsplit("-", 1)} for row in ROWS}
     wanted = set(text.split(","))
     if unknown := wanted.difference(*names.values()):
@@ -109,7 +115,7 @@ def parse_rows(text: str) -> list[Row]:
 
 def _calls(row: Row, factor: int, round_trip: float) -> list[dict[str, Any]]:
     """Returns the calls of a cell, which are the same in every run."""
-    recipe, generator = row.recipe, random.Random(f"{row.name} {factor}")
+    recipe, generator = row.recipe, random.Random(f"{row.name.replace('-cancel', '-wait')} {factor}")
     per_period = factor * row.demand * PERIOD / (recipe.body + 1)
     count = round(per_period * (RAMP + MEASURED) / PERIOD)
     periods = sorted(math.floor(number / per_period) + generator.random() for number in range(count))
@@ -137,7 +143,8 @@ def measure(bench: Bench, entry: contenders.Entry, row: Row, round_trip: float) 
     recipe = {
         "kind": row.recipe.kind, "permits": row.recipe.permits, "batch_size": row.recipe.batch_size,
         "body_seconds": row.recipe.body * round_trip, "retry_seconds": RETRY_PAUSE * round_trip,
-        "timeout_seconds": TIMEOUT * round_trip if row.waits else None,
+        "timeout_seconds": TIMEOUT * round_trip * (15 if row.is_cancelled else 1) if row.waits else None,
+        "cancel_seconds": TIMEOUT * round_trip if row.is_cancelled else None,
     }
     name = row.name if entry.name == contenders.OURS else f"{row.name} ({entry.name})"
     with contextlib.ExitStack() as stack:

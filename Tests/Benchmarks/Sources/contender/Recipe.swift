@@ -14,6 +14,8 @@ struct Recipe: Codable {
     var bodySeconds: Double?
     /// If `nil`, a call does not wait for other contenders.
     var timeoutSeconds: Double?
+    /// When a deadline cancels the call, including its body.
+    var cancelSeconds: Double?
     /// The pause before a batch claim that waits tries again.
     var retrySeconds: Double?
     /// The timeout of each attempt of a batch claim.
@@ -37,10 +39,23 @@ final class RecipeCaller: Sendable {
         capacity = recipe.kind == .readWrite ? Int(Int32.max) : recipe.permits ?? 1
     }
 
-    /// Returns 1 if the body ran and 0 if the call was rejected as busy, or the fraction of a full batch that it got.
+    /// Returns 1 if the body ran and 0 if the call was busy or cancelled, or the fraction of a full batch that it got.
     ///
     /// - Parameter keys: The keys or items. The other recipes use `path/key` for the first key.
     func call(_ keys: [String], writes: Bool = false, on client: ZooKeeperClient) async throws -> Double {
+        guard let seconds = recipe.cancelSeconds else { return try await perform(keys, writes: writes, on: client) }
+        return try await withThrowingTaskGroup(of: Double.self) { group in
+            group.addTask { try await self.perform(keys, writes: writes, on: client) }
+            group.addTask {
+                try await Task.sleep(for: .seconds(seconds))
+                return 0
+            }
+            defer { group.cancelAll() }
+            return try await group.next() ?? 0
+        }
+    }
+
+    private func perform(_ keys: [String], writes: Bool, on client: ZooKeeperClient) async throws -> Double {
         let timeout = recipe.timeoutSeconds.map { Duration.seconds($0) }
         let hold = recipe.maximumHoldSeconds.map { Duration.seconds($0) }
         var first: String { "\(path)/\(keys[0])" }
