@@ -30,7 +30,7 @@ struct Zklock: ParsableCommand {
         subcommands: [
             RunCommand.self, ElectCommand.self, ListCommand.self, WatchCommand.self, TestCommand.self,
             WaitCommand.self, JobCommand.self, DeadlocksCommand.self, RevokeCommand.self, BreakCommand.self,
-            ChangeCommand.self,
+            ChangeCommand.self, CloseSessionCommand.self,
             CreateRootCommand.self, DoctorCommand.self, BenchCommand.self,
         ]
     )

@@ -90,6 +90,10 @@ struct Demonstration: Sendable {
             var others = Array(zip(numbers, locks))
             let (entered, entry) = AsyncStream.makeStream(of: Never.self)
             if let crashRound = plan.crashRound {
+                var workerClient = workerClient
+                if plan.usesSessionFile {
+                    workerClient.sessionFile = "/dev/shm/fair-queue-\(UInt64.random(in: 0 ... .max))"
+                }
                 let process = WorkerProcess(
                     assignment: Assignment(
                         worker: worker(Plan.crashingWorker, crashRound: crashRound),

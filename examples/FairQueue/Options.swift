@@ -52,6 +52,9 @@ struct Options: ParsableArguments {
     @Flag(help: "Run worker 1 in a separate process, and kill -9 it while it holds the lock.")
     var crash = false
 
+    @Flag(help: "With --crash, give that worker a session file, so that its lock is freed without a timeout.")
+    var sessionFile = false
+
     @Flag(help: "Kill -9 the leader of the ensemble in the middle of the run (implies --ensemble).")
     var killLeader = false
 
@@ -76,6 +79,7 @@ struct Options: ParsableArguments {
         try require((1...500).contains(workers), "--workers \(workers): must be from 1 to 500")
         try require((1...100_000).contains(rounds), "--rounds \(rounds): must be from 1 to 100000")
         try require(hold <= .seconds(3600), "--hold \(hold.brief): must be at most an hour")
+        try require(crash || !sessionFile, "--session-file needs --crash")
         try require(
             !crash || workers >= 2, "--crash needs a second worker to acquire the lock next; use --workers 2 or more")
         try require(
@@ -134,6 +138,7 @@ struct Options: ParsableArguments {
             hold: hold,
             path: path,
             crashRound: crash ? (rounds + 1) / 2 : nil,
+            usesSessionFile: sessionFile,
             leaderKillTurn: killLeader ? (workers * rounds + 1) / 2 : nil,
             partitionRound: partition ? (rounds + 1) / 2 : nil
         )

@@ -8,6 +8,8 @@ struct Plan: Equatable, Sendable {
     var path = "/fair-queue/demo"
     /// The round in which the first worker is killed while holding the lock, or `nil` for no crash.
     var crashRound: Int?
+    /// Whether the killed worker's session is closed through a session file.
+    var usesSessionFile = false
     /// The turn during which the ensemble's leader is killed, counted from 1 across all workers, or `nil` for no kill.
     var leaderKillTurn: Int?
     /// The round in which the first worker's follower is partitioned while the worker holds the lock, or `nil` for no

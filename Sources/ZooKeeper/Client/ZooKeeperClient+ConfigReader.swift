@@ -15,6 +15,8 @@ extension ZooKeeperClient.Configuration {
     /// | `behavior.version` | `ZOOKEEPER_BEHAVIOR_VERSION` | ``behaviorVersion``: `v1` to `v4`, or else `defaultBehaviorVersion` |
     /// | `follow.reconfiguration` | `ZOOKEEPER_FOLLOW_RECONFIGURATION` | ``followsReconfiguration`` |
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout`` |
+    /// | `session.file` | `ZOOKEEPER_SESSION_FILE` | ``SessionFile/path`` |
+    /// | `session.closeDelay` | `ZOOKEEPER_SESSION_CLOSE_DELAY` | ``SessionFile/closeDelay`` |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout`` |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout`` |
     /// | `server.tick` | `ZOOKEEPER_SERVER_TICK` | ``tickTime`` |
@@ -78,6 +80,13 @@ extension ZooKeeperClient.Configuration {
         }
         if let name = try Self.string("transport", config), !name.isEmpty {
             transport = try .named(name, in: "transport")
+        }
+        let closeDelay = try Self.seconds("session.closeDelay", config)
+        sessionFile = try Self.nonEmptyString("session.file", config).map {
+            SessionFile(path: $0, closeDelay: closeDelay ?? .zero)
+        }
+        if sessionFile == nil, closeDelay != nil {
+            throw Self.invalidSetting("session.closeDelay is set without session.file: set that too")
         }
         tls = try Self.tlsSettings(config)
         sasl = try Self.saslSettings(config)

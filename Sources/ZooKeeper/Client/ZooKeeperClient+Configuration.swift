@@ -68,6 +68,13 @@ extension ZooKeeperClient {
         /// Earlier versions have no limit.
         public var maximumWaitingCalls: Int?
 
+        /// The file through which this client's locks are freed soon after its process has crashed, or `nil` to keep them
+        /// until the session expires.
+        public var sessionFile: SessionFile?
+
+        /// Receives each session before its first request, on a thread that must not block.
+        package var onNewSession: (@Sendable (SessionRecord) -> Void)?
+
         /// See ``Session/LeaseSettings/minimumLeaseForHolder``.
         package var minimumLeaseForHolder = Duration.zero
 
@@ -244,7 +251,7 @@ extension ZooKeeperClient {
                         "maximumWaitingCalls must be at least 1, but is \(maximumWaitingCalls); omit it for the default"
                 )
             }
-            if let error = tls?.validationError ?? sasl?.validationError { throw error }
+            if let error = tls?.validationError ?? sasl?.validationError ?? sessionFile?.validationError { throw error }
             for credential in credentials {
                 if let error = credential.validationError ?? emptyLoginError(credential) { throw error }
             }

@@ -22,6 +22,9 @@ extension ZooKeeperClient {
     public static func createRoot(
         _ configuration: Configuration, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
+        // A temporary client must not replace the session of the one that uses this configuration.
+        var configuration = configuration
+        (configuration.sessionFile, configuration.onNewSession) = (nil, nil)
         var servers = try configuration.validatedConnectString()
         let root = servers.chroot
         guard root != .root else { return }

@@ -72,18 +72,8 @@ extension ZooKeeperClient {
         while ContinuousClock.now < deadline {
             if case .ended = session.connectionStatus { return }
             if Task.isCancelled { throw ZooKeeperError(.cancelled, operation: "expire") }
-            let didExpire = Promise<Bool>()
-            let takeover = try keeper.factory.takeOver(identity, at: transport.targets.shuffled()) {
-                takeover, event in
-                switch event {
-                case .connected: takeover.end(.closed)
-                case .ended(let code): didExpire.resolve(code == .sessionExpired)
-                case .suspended, .shuttingDown: break
-                }
-            }
-            TimerThread.shared.schedule(at: deadline) { [weak takeover] in takeover?.end(.requestTimedOut) }
-            await takeover.closed.value()
-            if await didExpire.value() { return }
+            let end = try await keeper.factory.tryToClose(identity, at: transport.targets.shuffled(), by: deadline)
+            if end == .sessionExpired { return }
         }
         throw ZooKeeperError(.requestTimedOut, operation: "expire", detail: "the ensemble did not respond")
     }

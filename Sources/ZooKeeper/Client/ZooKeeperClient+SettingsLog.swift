@@ -11,6 +11,7 @@ extension ZooKeeperClient.Configuration {
             "behavior.version": behaviorVersion,
             "follow.reconfiguration": followsReconfiguration,
             "session.timeout": sessionTimeout,
+            "session.file": sessionFile.map { "\($0.path), with a close delay of \($0.closeDelay)" },
             "request.timeout": requestTimeout,
             "connect.timeout": connectTimeout,
             "server.tick": tickTime,

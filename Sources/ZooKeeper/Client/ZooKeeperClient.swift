@@ -40,7 +40,7 @@ public final class ZooKeeperClient: Sendable {
         scoped.sasl?.scope = SASLScope(logger: configuration.logger)
         keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), environment: environment)
         scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.directory.hostNames } }
-        if environment.logsSettings { configuration.logSettings() }
+        if !environment.isInMemory { configuration.logSettings() }
         for warning in configuration.unitWarnings { configuration.logger.report(.warning, "\(warning)") }
         if configuration.credentials.contains(where: \.isEmptyLogin) {
             configuration.logger.report(.warning, "\(Credential.emptyLoginDetail)")

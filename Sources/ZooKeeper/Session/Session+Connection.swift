@@ -42,6 +42,9 @@ extension Session {
             guard timeout > .zero else { return end(.notZooKeeper) }
             guard timeout <= Self.maximumTimeout else { return rejectTimeout(timeout) }
             core.withLock { $0.handshakes += 1 }
+            if let onIdentity, self.id != id, let identity = transport.network?.identity {
+                onIdentity(SessionRecord(identity: identity, timeout: timeout))
+            }
             guard let epoch = markConnected(id: id, timeout: timeout, server: server) else { return }
             notify(.connected(epoch: epoch))
             delegate?.sessionDidGainCapacity(self)

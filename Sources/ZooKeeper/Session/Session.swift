@@ -81,6 +81,8 @@ package final class Session: Sendable {
     let createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)?
     /// Called on the timer thread after each renewal request, so that the session's owner can follow its ``silence``.
     let onRenewal: (@Sendable () -> Void)?
+    /// Called after the first handshake, before the session sends any request.
+    let onIdentity: (@Sendable (SessionRecord) -> Void)?
     /// The number of bytes that the chroot adds to each path.
     let prefixLength: Int
     /// The limit on the total size of the session's ephemeral paths.
@@ -108,6 +110,7 @@ package final class Session: Sendable {
         mayCreateChroot: @escaping @Sendable () -> Bool = { true },
         createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
         onRenewal: (@Sendable () -> Void)? = nil,
+        onIdentity: (@Sendable (SessionRecord) -> Void)? = nil,
         observer: @escaping @Sendable (Session, Event) -> Void
     ) throws(ZooKeeperError) {
         self.transport = transport
@@ -117,6 +120,7 @@ package final class Session: Sendable {
         self.mayCreateChroot = mayCreateChroot
         self.createChrootParents = createChrootParents
         self.onRenewal = onRenewal
+        self.onIdentity = onIdentity
         self.ephemeralLimit = ephemeralLimit
         prefixLength = chroot == .root ? 0 : chroot.string.utf8.count
         core = PthreadLocked(

@@ -1,3 +1,3 @@
 extension Int64 {
-    var hexadecimal: String { "0x" + String(UInt64(bitPattern: self), radix: 16) }
+    package var hexadecimal: String { "0x" + String(UInt64(bitPattern: self), radix: 16) }
 }

@@ -15,6 +15,12 @@ protocol BodyRunner: AnyObject, Sendable {
     func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID
     func removeStopHandler(_ id: BodyStopID)
 
+    /// Starts the time within which the body must begin, unless the application has had the resource already.
+    func awaitBody()
+
+    /// Throws ``ReturnedGrant`` if that time has passed.
+    func collectForBody() throws
+
     /// Called when the body returns after its cancellation. Throws if that leaves work unfinished.
     func checkCancelledWork() throws
 
@@ -71,12 +77,14 @@ extension BodyRunner {
                 func inScope() -> Task<Void, any Error> { running.start { ReentrantScope.start(in: scope, task) } }
                 return span?.around(inScope) ?? inScope()
             }
+            awaitBody()
             let task = begin {
                 Task {
                     // Captured so that the task runs on the caller's actor.
                     _ = isolation
                     running.begin()
                     defer { running.end() }
+                    try collectForBody()
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
                     if let lost = lossError(.running) { return progress.lost = lost }
@@ -112,10 +120,11 @@ extension BodyRunner {
                 progress.lost = progress.lost ?? finalLoss
             }
             removeStopHandler(stop)
-            span?.end(bodyError?.isCancellation == false ? bodyError : progress.lost)
+            span?.end(progress.hasBegun && bodyError?.isCancellation == false ? bodyError : progress.lost)
             await release(after: !progress.hasBegun ? .notStarted : progress.result == nil ? .failed : .finished)
             scope?.leaveEnclosingScope()
             if let error = bodyError {
+                guard progress.hasBegun else { throw error }
                 throw client.behavior.error(
                     forBodyError: error, loss: progress.lost, wasCancelled: progress.wasCancelled, on: path)
             }
@@ -148,6 +157,10 @@ extension Lease: BodyRunner {
         holder.removeLossHandler(id.lossHandler)
         if let observer = id.observer { contender.session?.removeObserver(observer) }
     }
+
+    func awaitBody() { if !isNested { holder.awaitBody() } }
+
+    func collectForBody() throws { if !holder.collect() { throw returnedGrant } }
 
     func checkCancelledWork() {}
 

@@ -5,6 +5,9 @@ import ZooKeeper
 protocol HeldResource: AnyObject, Sendable {
     associatedtype Event: HoldEvent
 
+    var path: NodePath { get }
+    var client: ZooKeeperClient { get }
+
     func withHoldState<R: Sendable>(_ body: (inout HoldState<Event>) -> R) -> R
 
     /// Ends the hold before it is released, by giving up the underlying claim and calling ``notifyLoss(_:)``.
@@ -13,9 +16,17 @@ protocol HeldResource: AnyObject, Sendable {
     /// Forcibly releases a resource whose holder exceeded `limit` and did not stop when it was notified.
     func forceRelease(after limit: Duration)
 
+    /// Calls ``awaitCollection(in:callSince:)`` for a task that is running now.
+    func awaitCollection()
+
+    /// Starts to release a resource on which no work has begun. It may be called more than once.
+    func releaseUncollected()
+
     // All conforming types share one implementation of these members. They are requirements so that the compiler
     // specializes them for each type.
     var isReleased: Bool { get }
+    func collect() -> Bool
+    func awaitBody()
     func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int
     func removeLossHandler(_ key: Int)
     func events() -> AsyncStream<Event>
@@ -122,17 +133,31 @@ extension HeldResource {
     /// Limits how long the resource is held, so that a holder that is alive but stuck cannot block others indefinitely.
     ///
     /// The holder is warned when 10% of `limit` remains, and the hold ends at the limit. After a further 10% of
-    /// `limit`, anything that is still held is forcibly released.
-    func limitHold(to limit: Duration) {
-        let limit = limit.bounded
-        let end = ContinuousClock.now + limit
-        schedule(at: end - limit / 10) { $0.notify(.holdEnds(end)) }
-        schedule(at: end) { holder in
-            holder.endEarly(.heldTooLong)
-            // Start the grace period when the holder is notified, because a process that was paused has had no time to
-            // stop.
-            holder.schedule(at: .now + limit / 10) { $0.forceRelease(after: limit) }
+    /// `limit`, anything that is still held is forcibly released. A progress report restarts the limit.
+    func limitHold(to limit: Duration) { limitHold(to: limit.bounded, from: .now) }
+
+    /// A holder that has lost its lease cannot postpone the forced release.
+    func recordProgress() { withHoldState { if $0.loss == nil { $0.lastProgress = .now } } }
+
+    private func limitHold(to limit: Duration, from start: Uptime) {
+        let end = (start + limit).instant
+        schedule(at: end - limit / 10) { holder in
+            guard !holder.restartLimit(limit, afterProgressSince: start) else { return }
+            holder.notify(.holdEnds(end))
+            holder.schedule(at: end) { holder in
+                guard !holder.restartLimit(limit, afterProgressSince: start) else { return }
+                holder.endEarly(.heldTooLong)
+                // Start the grace period when the holder is notified, because a process that was paused has had no time
+                // to stop.
+                holder.schedule(at: .now + limit / 10) { $0.forceRelease(after: limit) }
+            }
         }
+    }
+
+    private func restartLimit(_ limit: Duration, afterProgressSince start: Uptime) -> Bool {
+        guard let progress = withHoldState({ $0.lastProgress }), progress > start else { return false }
+        limitHold(to: limit, from: progress)
+        return true
     }
 
     private func schedule(at instant: ContinuousClock.Instant, _ body: @escaping @Sendable (Self) -> Void) {

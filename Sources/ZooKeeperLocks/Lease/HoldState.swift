@@ -15,6 +15,9 @@ struct HoldState<Event: HoldEvent>: Sendable {
     private(set) var loss: LossReason?
     private(set) var isReleased = false
     var bodyStage = BodyStage.notStarted
+    var collection = GrantCollection.collected
+    /// When the holder last reported progress.
+    var lastProgress: Uptime?
     /// The latest sticky event, which is replayed to listeners that are added later.
     var stickyEvent: Event? { stickyStorage.wrappedValue }
     private var stickyStorage = Boxed<Event>.absent
@@ -126,6 +129,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
 
     /// Stores a timer so that the release cancels it. Returns `false` if the release has already happened.
     mutating func addTimer(_ timer: TimerThread.ID) -> Bool {
+        // Progress reports can renew a timer indefinitely. One that is dropped here has no effect after the release.
+        if timers.count == 4 { timers.removeFirst() }
         if !isReleased { timers.append(timer) }
         return !isReleased
     }

@@ -16,13 +16,16 @@ public final class Lease: Sendable {
     /// The contender that was granted the lock, or one turn on a shared contender.
     let holder: any LeaseHolder
     let origin: (file: String, line: Int)
+    /// The error that makes the acquiring call wait again.
+    let returnedGrant: ReturnedGrant
     /// Set for a nested `withLock` of a reentrant lock. It is resolved when the nested lease is released, which does
     /// not release the lock.
     private let nestedRelease: Promise<Void>?
     private let deferral = ReleaseDeferral()
 
     /// Creates the lease of a contender, or of one turn on a shared contender.
-    init(of holder: some LeaseHolder, token: FencingToken, file: String, line: Int) {
+    init(of holder: some LeaseHolder, token: FencingToken, deadline: Uptime?, file: String, line: Int) {
+        returnedGrant = ReturnedGrant(deadline: deadline)
         fencingToken = token
         self.holder = holder
         origin = (file, line)
@@ -34,6 +37,7 @@ public final class Lease: Sendable {
     init(joining lease: Lease, file: String, line: Int) {
         fencingToken = lease.fencingToken
         holder = lease.holder
+        returnedGrant = lease.returnedGrant
         origin = (file, line)
         nestedRelease = Promise()
     }
@@ -112,6 +116,11 @@ public final class Lease: Sendable {
         if let loss = currentLoss() { throw .lost(path, loss, token: fencingToken) }
         if isReleased { throw .released(path) }
     }
+
+    /// Restarts the lease's `maximumHold` or `maximumTerm`, so that it limits the time between two reports.
+    ///
+    /// Call this method from the work itself, after each step. It only reads the clock, and has no effect after a loss.
+    public func reportProgress() { holder.recordProgress() }
 
     /// The latest request to release the lock (``DistributedLock/revoke(token:reason:)``), or `nil` if none has
     /// arrived. Reading it does not suspend or use the network, so it is suitable for inner loops. ``events`` reports

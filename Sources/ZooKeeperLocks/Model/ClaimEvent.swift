@@ -4,8 +4,8 @@ public enum ClaimEvent: Hashable, Sendable {
     case suspended
     /// The connection was restored, and the session and the batch are still valid.
     case restored
-    /// The batch is about to reach its maximum hold time, and will be lost at the given instant. See
-    /// ``BatchClaim/Options/maximumHold``.
+    /// The batch is about to reach its maximum hold time, and will be lost at the given instant unless its owner
+    /// reports progress. See ``BatchClaim/Options/maximumHold``.
     case holdEnds(ContinuousClock.Instant)
     /// This item's znodes were deleted externally. The other items are still held.
     case itemLost(String)

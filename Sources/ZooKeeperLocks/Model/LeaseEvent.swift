@@ -6,7 +6,8 @@ public enum LeaseEvent: Hashable, Sendable {
     case restored
     /// The lease was lost. This is the last event.
     case lost(LossReason)
-    /// The maximum hold time is about to be reached, at the given instant. See ``DistributedLock/Options/maximumHold``.
+    /// The maximum hold time is about to be reached, at the given instant, unless the holder reports progress. See
+    /// ``DistributedLock/Options/maximumHold``.
     case holdEnds(ContinuousClock.Instant)
     /// A client has requested that the holder release the lock; see ``DistributedLock/revoke(token:reason:)``. The lock
     /// remains held until it is released. If the request arrived before the stream was created, it is the stream's

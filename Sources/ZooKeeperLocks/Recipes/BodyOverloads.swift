@@ -23,10 +23,11 @@ extension BatchClaim {
         line: Int = #line,
         _ body: (ClaimedBatch) async throws(Failure) -> R
     ) async throws -> R {
-        let batch = try await client.behavior.untyped {
-            try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
+            }.run({ try await body($0) }, isolation: isolation)
         }
-        return try await batch.run({ try await body($0) }, isolation: isolation)
     }
 }
 
@@ -49,8 +50,10 @@ extension LeaderElection {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await client.behavior.untyped { try await campaign(timeout: timeout, file: file, line: line) }.run(
-            { try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped { try await campaign(timeout: timeout, file: file, line: line) }.run(
+                { try await body($0) }, isolation: isolation)
+        }
     }
 }
 
@@ -64,9 +67,11 @@ extension KeyedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await client.behavior.untyped {
-            try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-        }.run({ try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
+            }.run({ try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -142,8 +147,10 @@ extension DistributedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
-            { try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
+                { try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -165,8 +172,10 @@ extension DistributedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
-            { try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
+                { try await body($0) }, isolation: isolation)
+        }
     }
 }
 
@@ -216,7 +225,10 @@ extension MultiLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await newLease(timeout: timeout, file: file, line: line).run({ try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await newLease(timeout: timeout, file: file, line: line).run(
+                { try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -238,8 +250,10 @@ extension MultiLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
-            { try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
+                { try await body($0) }, isolation: isolation)
+        }
     }
 }
 
@@ -252,8 +266,11 @@ extension DistributedReadWriteLock.Side {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
-            { try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }
+                .run(
+                    { try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -263,8 +280,10 @@ extension DistributedReadWriteLock.Side {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await leaseIfAvailable(timeout: nil, file: file, line: line)?.run(
-            { try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(nil, isolation: isolation) { _ in
+            try await leaseIfAvailable(timeout: nil, file: file, line: line)?.run(
+                { try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -275,8 +294,10 @@ extension DistributedReadWriteLock.Side {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
-            { try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
+                { try await body($0) }, isolation: isolation)
+        }
     }
 }
 
@@ -290,8 +311,12 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await client.behavior.untyped { try await joinOrAcquire(count, timeout: timeout, file: file, line: line) }
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
+            }
             .run({ try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -302,8 +327,12 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await client.behavior.untyped { try await joinOrAcquire(1, timeout: timeout, file: file, line: line) }
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await joinOrAcquire(1, timeout: timeout, file: file, line: line)
+            }
             .run({ try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -338,9 +367,11 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
-        }?.run({ try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.leaseUnlessTimedOut { () async throws(LockError) in
+                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
+            }?.run({ try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -351,9 +382,11 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(1, timeout: timeout, file: file, line: line)
-        }?.run({ try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.leaseUnlessTimedOut { () async throws(LockError) in
+                try await joinOrAcquire(1, timeout: timeout, file: file, line: line)
+            }?.run({ try await body($0) }, isolation: isolation)
+        }
     }
 }
 
@@ -404,8 +437,12 @@ extension StripedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await client.behavior.untyped { try await joinOrAcquire(keys, timeout: timeout, file: file, line: line) }
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
+            }
             .run({ try await body($0) }, isolation: isolation)
+        }
     }
 
     @_documentation(visibility: internal)
@@ -429,8 +466,10 @@ extension StripedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
-        }?.run({ try await body($0) }, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.leaseUnlessTimedOut { () async throws(LockError) in
+                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
+            }?.run({ try await body($0) }, isolation: isolation)
+        }
     }
 }

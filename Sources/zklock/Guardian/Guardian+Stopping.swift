@@ -80,7 +80,7 @@ extension Guardian {
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.
     mutating func killAllAndExit() -> Never {
-        guard child != nil else { exit(0) }
+        guard child != nil else { crashRelease.exit() }
         let end = BootTime.now + Self.killTimeout
         while BootTime.now < end {
             killAll()
@@ -89,7 +89,7 @@ extension Guardian {
             usleep(2000)
         }
         finish(status ?? 0, left: 0)
-        exit(0)
+        crashRelease.exit()
     }
 
     private func killAll() {

@@ -51,6 +51,7 @@ struct Guardian {
     /// The signal monitor in the command's process group, until it is reaped.
     var signalMonitor: TerminalSignalMonitor?
     private var hadTerminal = false
+    private(set) var crashRelease: CrashRelease
     /// Whether the command owned the terminal when it exited.
     private var endedWithTerminal = false
 
@@ -59,7 +60,11 @@ struct Guardian {
     ///   - command: The program and its arguments, as bytes.
     ///   - mask: The signal mask to give the command.
     ///   - isQuiet: Whether to suppress all messages.
-    init(socket: MessageSocket, job: pid_t, command: [[CChar]], mask: SignalMask, isQuiet: Bool) {
+    init(
+        socket: MessageSocket, job: pid_t, command: [[CChar]], mask: SignalMask, isQuiet: Bool,
+        crashRelease: CrashRelease
+    ) {
+        self.crashRelease = crashRelease
         self.socket = socket
         self.command = command
         terminal = ForegroundTerminal(job: job)
@@ -116,6 +121,8 @@ struct Guardian {
     private mutating func handle(_ request: GuardianRequest) {
         switch request {
         case .ready: limitMonitor.stopChecking()
+        case .session(let text): crashRelease.session = SessionRecord(text: text)
+        case .waiting: crashRelease.hasStartedCommand = child != nil
         case .start(let start):
             guard child == nil else { return }
             limitMonitor.stopChecking()
@@ -168,6 +175,7 @@ struct Guardian {
     }
 
     private mutating func begin(_ start: GuardianRequest.Start) {
+        crashRelease.hasStartedCommand = true
         (stopSignal, waitsForAll) = (start.stopSignal, start.waitsForAll)
         setenv("ZKLOCK_PATH", start.path, 1)
         // This evaluates `NestedLock.all` while the environment still has the values set by the enclosing zklock.

@@ -31,7 +31,8 @@ final class GuardianLink: Sendable {
     ///   - onReport: Called on a dedicated thread for each report, and with `nil` when the guardian has exited.
     /// - Throws: ``ZklockError`` if the process or file descriptor limit has been reached.
     init(
-        command: [[CChar]], mask: SignalMask, isQuiet: Bool, onReport: @escaping @Sendable (GuardianReport?) -> Void
+        command: [[CChar]], mask: SignalMask, isQuiet: Bool, crashRelease: CrashRelease,
+        onReport: @escaping @Sendable (GuardianReport?) -> Void
     ) throws(ZklockError) {
         func failure() -> ZklockError {
             ZklockError("cannot create a guardian process for the command: \(String(cString: strerror(errno)))")
@@ -50,7 +51,9 @@ final class GuardianLink: Sendable {
         if pid == 0 {
             parentEnd.close()
             setpgid(0, 0)
-            var guardian = Guardian(socket: guardianEnd, job: job, command: command, mask: mask, isQuiet: isQuiet)
+            var guardian = Guardian(
+                socket: guardianEnd, job: job, command: command, mask: mask, isQuiet: isQuiet,
+                crashRelease: crashRelease)
             guardian.run()
         }
         before.apply()
@@ -95,6 +98,7 @@ final class GuardianLink: Sendable {
 
     /// Asks the guardian to exit.
     func shutDown() {
+        send(.session(""))
         socket.finish()
         // A suspended guardian would not notice the closed socket, so kill it after a timeout.
         TimerThread.shared.schedule(at: .now + Self.exitTimeout) { [pid, exited] in

@@ -5,6 +5,10 @@ import Glibc
 enum GuardianRequest: Hashable, Sendable {
     /// zklock has connected, so it has created all the threads that it needs.
     case ready
+    /// The text of zklock's `SessionRecord`, which is empty once zklock ends the session itself; see ``CrashRelease``.
+    case session(String)
+    /// zklock has released the lock of its previous term, and waits again.
+    case waiting
     /// The lock was acquired, so start the command.
     case start(Start)
     /// The lease is valid until this instant; see ``BootTime``.
@@ -55,6 +59,8 @@ enum GuardianRequest: Hashable, Sendable {
         case .extend(let deadline): "extend\n\(deadline)"
         case .signal(let number): "signal\n\(number)"
         case .ready: "ready"
+        case .session(let text): "session\n\(text)"
+        case .waiting: "waiting"
         case .resume: "resume"
         case .stop: "stop"
         case .resign: "resign"
@@ -82,6 +88,8 @@ enum GuardianRequest: Hashable, Sendable {
             guard let number = Int32(fields[1]) else { return nil }
             self = .signal(number)
         case ("ready", 1): self = .ready
+        case ("session", 2): self = .session(fields[1])
+        case ("waiting", 1): self = .waiting
         case ("resume", 1): self = .resume
         case ("stop", 1): self = .stop
         case ("resign", 1): self = .resign

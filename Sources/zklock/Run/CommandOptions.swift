@@ -27,6 +27,14 @@ struct CommandOptions: ParsableArguments {
     @Flag(help: "Hold the lock until the command and all processes that it started have exited.")
     var waitForAll = false
 
+    @Option(
+        help: .init(
+            "If zklock is killed, release the lock this long after the command's processes have ended, unless the session "
+                + "expires first. Use 0s only with fencing, or if no remote work outlasts the command.",
+            valueName: "delay"),
+        transform: Duration.init(argument:))
+    var releaseAfterCrash: Duration?
+
     @Flag(
         name: [.customLong("private")],
         help: "Allow only clients with your credentials to acquire, inspect or break this lock.")
@@ -62,6 +70,9 @@ struct CommandOptions: ParsableArguments {
         }
         try require(!command.isEmpty, "no command to run: put it after --, as in \(path) -- COMMAND")
         try require(path != .root, "/ cannot be a lock: specify a path below it")
+        try require(
+            SessionFile.closeDelays.contains(releaseAfterCrash ?? .zero),
+            "--release-after-crash must be at most 10 minutes")
         try require(!(quiet && verbose), "use either --quiet or --verbose, not both")
         try require(
             label?.utf8.count ?? 0 <= Owner.maximumLabelLength,
@@ -113,6 +124,7 @@ struct CommandOptions: ParsableArguments {
             ignoresRevocation: ignoreRevocation,
             stopSignal: signal,
             waitsForAll: waitForAll,
+            crashReleaseDelay: releaseAfterCrash,
             reporter: reporter,
             program: command.first ?? "",
             configuration: configuration)

@@ -28,10 +28,13 @@ extension LockedRun {
 
     /// Connects and acquires the lock in a separate task, which a signal can cancel.
     mutating func wait() {
-        waiter = Task { [plan, continuation, client, lease, waitStart] in
+        var plan = plan
+        plan.configuration.onNewSession = { [guardian] in guardian.send(.session($0.text)) }
+        waiter = Task { [plan, guardian, continuation, client, lease, waitStart] in
             do {
                 // Release the previous term's lease first. Its znode may still exist and would block the new one.
                 await lease?.release()
+                if lease != nil { guardian.send(.waiting) }
                 let client =
                     if let client { client } else {
                         try await ZooKeeperClient.connect(plan.configuration, makeTransport: nil) {

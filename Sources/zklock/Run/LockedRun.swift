@@ -107,7 +107,8 @@ struct LockedRun {
         reporter = plan.reporter
         (events, continuation) = AsyncStream.makeStream()
         guardian = try GuardianLink(
-            command: command, mask: RawArguments.originalMask, isQuiet: plan.reporter.level == .silent
+            command: command, mask: RawArguments.originalMask, isQuiet: plan.reporter.level == .silent,
+            crashRelease: CrashRelease(plan)
         ) { [continuation] report in
             continuation.yield(.guardian(report))
         }

@@ -185,6 +185,9 @@ struct RunCommand: ParsableCommand {
     }
 
     private func validateTimes() throws {
+        guard holdFor == nil || options.releaseAfterCrash == nil else {
+            throw ValidationError("--release-after-crash could shorten --hold-for: use only one of them")
+        }
         if let maxHold {
             guard maxHold > .zero else { throw ValidationError("--max-hold must be greater than 0") }
             if let holdFor, holdFor > maxHold {

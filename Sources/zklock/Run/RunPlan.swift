@@ -31,6 +31,8 @@ struct RunPlan: Sendable {
     var stopSignal = StopSignal.defaultSignal
     /// Whether to hold the lock until all processes started by the command have exited.
     var waitsForAll = false
+    /// How soon the lock is released if zklock is killed while it holds it, or `nil` to let the session expire.
+    var crashReleaseDelay: Duration?
     /// The minimum time to hold the lock.
     var holdFor: Duration?
     /// The maximum time for which the command may run.

@@ -72,6 +72,14 @@ def _build_ours(package=HERE):
     return [os.path.join(directory, "contender")]
 
 
+def _build_with_sidecar() -> list[str]:
+    """Also builds zklock, next to this package's client."""
+    command: list[str] = _build_ours()
+    options = ["-debug-info-format", "none", "-Xlinker", "--strip-debug"]
+    _run(["swift", "build", "-c", "release", "--package-path", HERE, "--product", "zklock", *options])
+    return command
+
+
 def _build_earlier(commit):
     """This package as it was at a commit, with today's contender if that compiles there, and otherwise with its own."""
     number = _run(["git", "-C", HERE, "rev-parse", "--verify", f"{commit}^{{commit}}"]).strip()
@@ -248,6 +256,7 @@ def earlier(commit):
 
 OURS = "ours"
 LIMITED = "ours-limited"
+SIDECAR: str = "ours-sidecar"
 _NOT_DEEP = {f"{group}-{depth}": _POLLS for group in ("W3a", "W3b") for depth in (1000, 5000)}
 ALL = [
     Entry(OURS, _build_ours),
@@ -255,6 +264,7 @@ ALL = [
     Entry("ours-nio", _build_ours_nio, cannot={"W9": _COUNTED_ONCE}),
     Entry("ours-unkeyed", _build_ours, only=("W12",), key_options={"unkeyed": True}),
     Entry(LIMITED, lambda: ["env", "ZOOKEEPER_WAITING_LIMIT=1000", *_build_ours()], only=("W12",)),
+    Entry(SIDECAR, _build_with_sidecar, only=("W7",)),
     _floor("fast"),
     _floor("default", **{"W9": _SAME_BUT_SLOWER}),
     _floor("safe", **{"W1": _SAME, "W1-background": _SAME, "W4": _SAME, "W9": _SAME}),

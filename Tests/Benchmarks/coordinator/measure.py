@@ -1,5 +1,6 @@
 """Rounds: in each, every contender does the same piece of work once, one after the other."""
 
+import contextlib
 import dataclasses
 import os
 import re
@@ -395,14 +396,26 @@ class Bench:
         with open(path, "rb") as file:
             return int.from_bytes(file.read(8), sys.byteorder)
 
+    def start_sidecar(self, entry: contenders.Entry, stack: contextlib.ExitStack) -> dict[str, str] | None:
+        """Starts `zklock close-session` if the entry has a sidecar, and returns the environment of its holder."""
+        if entry.name != contenders.SIDECAR:
+            return None
+        file = os.path.join(self.directory, "W7.session")
+        zklock = os.path.join(os.path.dirname(entry.command[0]), "zklock")
+        command = [zklock, "close-session", "--watch", "--servers", ",".join(self.environment[entry.server].contacts), file]
+        stack.callback(processes.Contender("zklock", command, f"{file}.log", None).kill)
+        return {**os.environ, "ZOOKEEPER_SESSION_FILE": file}
+
     def crash_round(self, workload, number):
         """All contenders at a time, since what takes time is that their servers wait."""
         pairs, answers = {}, {}
+        sidecars = contextlib.ExitStack()
         try:
             for entry in self.able(workload):
                 path = f"/bench/{entry.name}/W7-{number}"
                 try:
-                    pair = [self.start(entry, f"{entry.name}-W7-{role}", CRASH_TIMEOUT_MS) for role in ("holds", "waits")]
+                    roles = {"holds": self.start_sidecar(entry, sidecars), "waits": None}
+                    pair = [self.start(entry, f"{entry.name}-W7-{role}", CRASH_TIMEOUT_MS, more) for role, more in roles.items()]
                     pairs[entry.name] = (entry, *pair)
                     pair[0].ask({"workload": "hold", "path": path}, workload.timeout)
                     pair[1].send({"workload": "wait", "path": path})
@@ -430,6 +443,7 @@ class Bench:
                         self.fails(workload, entry, problem)
                         del killed[name]
         finally:
+            sidecars.close()
             for _, *pair in pairs.values():
                 for contender in pair:
                     contender.kill()

@@ -56,12 +56,14 @@ import ZooKeeperTestKit
         #expect(summary.tokensRising == true)
     }
 
-    @Test(.exclusive, .toleratesSchedulingDelay(upTo: .milliseconds(200))) func queueResumesAfterHolderIsKilled()
+    @Test(.exclusive, .toleratesSchedulingDelay(upTo: .milliseconds(200)), arguments: [false, true])
+    func queueResumesAfterHolderIsKilled(usesSessionFile: Bool)
         async throws
     {
-        let (status, output, error) = try await BuiltProgram("fair-queue").run([
-            "--crash", "--hold", "20ms", "--json",
-        ])
+        let (status, output, error) = try await BuiltProgram("fair-queue").run(
+            [
+                "--crash", "--hold", "20ms", "--json",
+            ] + (usesSessionFile ? ["--session-file"] : []))
         #expect(status == .exited(0), "\(error)")
         let summary = try #require(try lines(output).last)
         #expect(summary.crashes == 1)
@@ -69,7 +71,7 @@ import ZooKeeperTestKit
         #expect(summary.overlaps == 0)
         let (recovery, bound) = (try #require(summary.recoveryMs), try #require(summary.recoveryBoundMs))
         print("the next worker acquired the lock \(recovery) ms after the kill, limit \(bound) ms")
-        #expect(recovery <= bound)
+        #expect(recovery <= (usesSessionFile ? bound / 3 : bound))
     }
 
     @Test(.startsServers, .toleratesSchedulingDelay(upTo: .milliseconds(200)))

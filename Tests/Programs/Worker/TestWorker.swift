@@ -10,6 +10,7 @@ import ZooKeeper
 ///     test-worker once    SERVERS FILE SESSION-TIMEOUT-MS COMPUTATION-MS START-MS
 ///     test-worker job     SERVERS FILE SESSION-TIMEOUT-MS PERIOD-MS CLOCK-OFFSET-MS CRASH-EVERY
 ///     test-worker nested  SERVERS FILE SESSION-TIMEOUT-MS OUTER-KEY INNER-KEY
+///     test-worker hold    SERVERS SESSION-FILE SESSION-TIMEOUT-MS CHILD
 ///
 /// `FILE` is the log that all processes of a test write to. `END-MS` and `START-MS` are instants on the clock shared by
 /// all processes on the machine; see ``ThisProcess/bootTime``.
@@ -17,7 +18,7 @@ import ZooKeeper
     private static let kinds: [String: any Work.Type] = [
         "permits": PermitWork.self, "turns": TurnWork.self, "claim": ClaimingWork.self, "once": OnceWork.self,
         "job": ScheduledWork.self,
-        "nested": NestedWork.self,
+        "nested": NestedWork.self, "hold": HoldingWork.self,
     ]
 
     static func main() async throws {
@@ -28,6 +29,7 @@ import ZooKeeper
         var configuration = ZooKeeperClient.Configuration(servers: arguments[2], behaviorVersion: .fromEnvironment)
         configuration.logger.logLevel = .critical
         configuration.sessionTimeout = .milliseconds(timeout)
+        if work is HoldingWork { configuration.sessionFile = SessionFile(path: arguments[3]) }
         try await ZooKeeperClient.with(configuration) { client in try await work.run(client) }
     }
 }

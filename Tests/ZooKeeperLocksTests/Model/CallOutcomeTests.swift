@@ -36,7 +36,7 @@ import Testing
         case (.holder, .timeout):
             [
                 "*: timedOut (busy) | timedOut (busy) | timedOut (busy) | timedOut (busy)",
-                "optional, batch: returns | returns | returns | returns",
+                "optional, generic, batch: returns | returns | returns | returns",
             ]
         case (.holder, .waitingLimit):
             [
@@ -64,7 +64,7 @@ import Testing
             [
                 "*: timedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
                 "batch: requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
-                "optional: returns | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
+                "optional, generic: returns | requestTimedOut (unavailable) | requestTimedOut (unavailable) | requestTimedOut (unavailable)",
             ]
         case (.outage, .waitingLimit):
             [
@@ -187,53 +187,6 @@ import Testing
         guard let error = error as? LockError else { return "\(type(of: error))" }
         let kind = error.session.map { "\($0.code)" } ?? Mirror(reflecting: error).children.first?.label ?? ""
         return "\(kind) (\(error.category))"
-    }
-}
-
-private enum CalledRecipe: CaseIterable {
-    case lock, lease, optional, reentrant, turn, key, keys, reader, reentrantWriter, permit, replacedPermit, multiLock,
-        stripe
-    case election, job, result, batch, changePermits, changeStripes
-
-    /// Holds what the call requests.
-    func block(through client: ZooKeeperClient) async throws -> any Sendable {
-        switch self {
-        case .key, .keys, .multiLock, .result: try await client.lock("/r/lock").acquire()
-        case .permit, .replacedPermit, .changePermits: try await client.semaphore("/r", permits: 2).acquire(permits: 2)
-        case .stripe, .changeStripes: try await client.stripedLock("/r", stripes: 1).acquire(["a"])
-        case .batch: try await client.batchClaim("/r").claim(["a"], upTo: 1)
-        default: try await client.lock("/r").acquire()
-        }
-    }
-
-    func call(on client: ZooKeeperClient, timeout: Duration?) async throws {
-        let (reentrant, turns) = (
-            DistributedLock.Options(isReentrant: true),
-            DistributedLock.Options(fairness: .perProcess(maxConsecutive: 2))
-        )
-        switch self {
-        case .lock: try await client.lock("/r").withLock(timeout: timeout) { _ in }
-        case .lease: try await client.lock("/r").acquire(timeout: timeout).release()
-        case .optional: try await client.lock("/r").withLockIfAvailable(timeout: timeout ?? .seconds(600)) { _ in }
-        case .reentrant: try await client.lock("/r", options: reentrant).withLock(timeout: timeout) { _ in }
-        case .turn: try await client.lock("/r", options: turns).withLock(timeout: timeout) { _ in }
-        case .key: try await client.keyedLock("/r").withLock("lock", timeout: timeout) { _ in }
-        case .keys: try await client.keyedLock("/r").withLocks(["lock", "b"], timeout: timeout) { _ in }
-        case .reader: try await client.readWriteLock("/r").readLock.withLock(timeout: timeout) { _ in }
-        case .reentrantWriter:
-            try await client.readWriteLock("/r", options: reentrant).writeLock.withLock(timeout: timeout) { _ in }
-        case .permit: try await client.semaphore("/r", permits: 2).withPermits(timeout: timeout) { _ in }
-        case .replacedPermit:
-            try await client.semaphore("/r", permits: 1, replacing: 2).withPermits(timeout: timeout) { _ in }
-        case .multiLock: try await client.multiLock(["/r/lock", "/r/b"]).withLocks(timeout: timeout) { _ in }
-        case .stripe: try await client.stripedLock("/r", stripes: 1).withLock("a", timeout: timeout) { _ in }
-        case .election: try await client.election("/r").withLeadership(timeout: timeout) { _ in }
-        case .job: try await client.schedule("/r", every: .seconds(1)).run { _, _ in }
-        case .result: try await client.runOnce("/r").run(timeout: timeout) { _ in }
-        case .batch: try await client.batchClaim("/r").withBatch(of: ["a"], upTo: 1, timeout: timeout) { _ in }
-        case .changePermits: try await client.changePermits(of: "/r", to: 3, timeout: timeout)
-        case .changeStripes: try await client.changeStripes(of: "/r", to: 3, timeout: timeout)
-        }
     }
 }
 #endif

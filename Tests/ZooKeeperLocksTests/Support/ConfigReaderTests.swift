@@ -152,5 +152,18 @@ import ZooKeeper
         let error = try #require(throws: ZooKeeperError.self) { try readSecurity(variables) }
         #expect(error.code == .invalidArgument && "\(error)".contains(text) && !"\(error)".contains("secret"))
     }
+
+    @Test func sessionFileIsReadAndADelayWithoutItIsRejected() throws {
+        func read(_ variables: [String: String]) throws -> SessionFile? {
+            let config = ConfigReader(provider: EnvironmentVariablesProvider(environmentVariables: variables))
+            return try ZooKeeperClient.Configuration(servers: "zk1", config: config, defaultBehaviorVersion: .v4)
+                .sessionFile
+        }
+        #expect(
+            try read(["SESSION_FILE": "/run/s", "SESSION_CLOSE_DELAY": "2s"])
+                == SessionFile(path: "/run/s", closeDelay: .seconds(2)))
+        #expect(throws: ZooKeeperError.self) { try read(["SESSION_CLOSE_DELAY": "2s"]) }
+        #expect(throws: ZooKeeperError.self) { try read(["SESSION_FILE": ""]) }
+    }
 }
 #endif

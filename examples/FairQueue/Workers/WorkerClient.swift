@@ -7,6 +7,7 @@ struct WorkerClient: Codable, Sendable {
     var sessionTimeout: Duration
     /// Whether to suppress log output, which would corrupt the live view.
     var isQuiet: Bool
+    var sessionFile: String?
 
     /// Returns a copy that connects to the given servers.
     func connecting(to servers: String) -> WorkerClient {
@@ -22,12 +23,22 @@ struct WorkerClient: Codable, Sendable {
     var configuration: ZooKeeperClient.Configuration {
         var configuration = ZooKeeperClient.Configuration(servers: connectString, behaviorVersion: .v4)
         configuration.sessionTimeout = sessionTimeout
+        configuration.sessionFile = sessionFile.map { SessionFile(path: $0) }
         if isQuiet {
             configuration.logger = Logger(label: "fair-queue") { _ in SwiftLogNoOpLogHandler() }
         } else {
             configuration.logger.logLevel = .error
         }
         return configuration
+    }
+
+    /// Does what `zklock close-session` does after a crash.
+    func closeDeadSession() async throws {
+        guard let sessionFile, let dead = try LockedSessionFile.lock(sessionFile, isForClient: false)?.takeSession()
+        else { return }
+        var configuration = configuration
+        configuration.sessionFile = nil
+        _ = try await ZooKeeperClient.with(configuration) { try await $0.closeSession(of: dead) }
     }
 
     /// Connects all clients concurrently, each with its own session.

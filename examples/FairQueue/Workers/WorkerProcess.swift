@@ -1,3 +1,4 @@
+import Glibc
 import Subprocess
 import SystemPackage
 
@@ -12,6 +13,7 @@ struct WorkerProcess: Sendable {
     /// - Parameter onQueued: Called when the worker joins the queue, and on return in case it never did.
     func run(report: @Sendable (Event) -> Void, onQueued: @Sendable () -> Void) async {
         defer { onQueued() }
+        defer { if let file = assignment.client.sessionFile { unlink(file) } }
         do {
             let result = try await launch(report, onQueued)
             let exited = ContinuousClock.now
@@ -24,6 +26,7 @@ struct WorkerProcess: Sendable {
                         kind: .crashed(kill.place, held: exited - kill.acquired, killed: kill.instant)
                     )
                 )
+                try await assignment.client.closeDeadSession()
             } else if !Task.isCancelled {
                 fail("the worker process exited unexpectedly (\(result.terminationStatus))", report)
             }

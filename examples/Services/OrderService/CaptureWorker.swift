@@ -1,13 +1,16 @@
 import ServiceLifecycle
+import ZooKeeperLocks
 
 /// Captures the payments of completed orders. It runs only on the elected leader.
 struct CaptureWorker: Service {
+    let lease: Lease
     let store: Store
     let payments: Payments
 
     func run() async throws {
         while !Task.isShuttingDownGracefully {
             try await capturePayments()
+            lease.reportProgress()
             try await Task.sleep(for: .seconds(1))
         }
     }
@@ -16,6 +19,7 @@ struct CaptureWorker: Service {
         for order in try await store.uncapturedOrders() {
             try await payments.capture(order)
             try await store.markCaptured(order)
+            lease.reportProgress()
         }
     }
 }

@@ -48,7 +48,10 @@ import ZooKeeperLocks
         let client = try ZooKeeperClient(configuration)
         let products = try client.keyedLock("/products", options: .init(maximumHold: .seconds(60)))
         let server = server(for: Shop(products: products, store: store, payments: payments).router, logger: logger)
-        let worker = try client.election("/captures").service { CaptureWorker(store: store, payments: payments) }
+        var term = LeaderElection.Options(maximumTerm: .seconds(60))
+        term.revocationGracePeriod = .seconds(5)
+        let election = try client.election("/captures", options: term)
+        let worker = election.service { CaptureWorker(lease: $0, store: store, payments: payments) }
         let job = try client.schedule("/stock-report", every: .seconds(60)).service { time, _ in
             try await store.recordStock(at: time)
         }

@@ -23,6 +23,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
 
     case killWorker = "kill-worker"
     case stopWorker = "stop-worker"
+    case hangWorker = "hang-worker"
 
     case shutDownWorker = "shut-down-worker"
     case cancelWorker = "cancel-worker"
@@ -38,7 +39,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
             .cutOffFollower, .deafFollower, .latePeers, .rollingRestart:
             .servers
         case .closeConnections, .silence, .halfSilence, .lateness, .refusal, .changeAddresses: .connections
-        case .killWorker, .stopWorker: .workers
+        case .killWorker, .stopWorker, .hangWorker: .workers
         case .shutDownWorker, .cancelWorker: .shutdowns
         }
     }
@@ -61,7 +62,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         case .killFollower, .closeConnections, .refusal: .disconnects
         case .killLeader, .freezeLeader, .freezeTwo, .cutOffLeader: .pausesEnsemble
         case .killTwo, .latePeers, .lateness, .rollingRestart: nil
-        case .killWorker, .stopWorker, .shutDownWorker, .cancelWorker: nil
+        case .killWorker, .stopWorker, .hangWorker, .shutDownWorker, .cancelWorker: nil
         }
     }
 
@@ -93,6 +94,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         case .changeAddresses: "a server's name gets a new address, and the old one stops responding"
         case .killWorker: "a worker is killed, and another one starts"
         case .stopWorker: "a worker is suspended"
+        case .hangWorker: "a worker's tasks hang while its client keeps running"
         case .shutDownWorker: "a worker shuts down gracefully, and another one starts"
         case .cancelWorker: "a worker's service group is cancelled, and another worker starts"
         }

@@ -10,6 +10,7 @@ struct FaultInjector: Sendable {
     /// The names by which the workers reach the proxies, if addresses can change.
     let names: HostNames?
     let processes: ProcessPool
+    let directory: String
     let kinds: Set<Fault>
     let schedule: Schedule
     let sessionTimeout: Duration
@@ -132,6 +133,9 @@ struct FaultInjector: Sendable {
         case .workers where fault == .killWorker:
             record.kill(worker + 1)
             processes.restart(worker)
+        case .workers where fault == .hangWorker:
+            try Hang(of: worker + 1, in: directory).request(for: length)
+            try await Task.sleep(for: length)
         case .workers:
             processes.suspend(worker)
             try await Task.sleep(for: length)

@@ -47,7 +47,7 @@ struct Run: Sendable {
             WorkerAssignment(
                 environment: workerEnvironment, number: $0, seed: soak.seed, start: start, end: end,
                 disabledRule: soak.leaveOut, directory: directory,
-                usesNIOTransport: soak.mixedTransports && $0.isMultiple(of: 2),
+                usesNIOTransport: soak.mixedTransports && $0.isMultiple(of: 2), usesSessionFile: soak.sessionFiles,
                 workloads: Workload.allCases.filter(soak.workloads.contains), locksKeySet: $0 == soak.workers,
                 overloadCalls: $0 == 1 ? soak.overload : 0, schedule: schedule)
         }
@@ -62,7 +62,7 @@ struct Run: Sendable {
             }
             defer { reading.cancel() }
             let injector = FaultInjector(
-                ensemble: ensemble, proxies: proxies, names: names, processes: processes,
+                ensemble: ensemble, proxies: proxies, names: names, processes: processes, directory: directory,
                 kinds: kinds, schedule: schedule,
                 sessionTimeout: environment.sessionTimeout, replacesSilentLeader: soak.productionTiming,
                 length: soak.length,

@@ -62,6 +62,9 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Flag(help: "Connect every second worker over SwiftNIO. Build with ZOOKEEPER_LOCKS_TRANSPORTS=all.")
     var mixedTransports = false
 
+    @Flag(help: "Give each worker a session file, so that its replacement closes its session after a kill.")
+    var sessionFiles: Bool = false
+
     @Flag(help: "Print one JSON object per line.")
     var json = false
 

@@ -20,11 +20,13 @@ struct Work: Service {
     let assignment: WorkerAssignment
     let singleKeyGrants = SingleKeyGrants()
     let renewals = Poller()
+    /// Runs the tasks that must continue while the cooperative threads hang.
+    private let monitoring: QueueExecutor = QueueExecutor()
 
     private static let attempts = Atomic(0)
 
     func run() async throws {
-        let connections = Task { await recordConnections() }
+        let connections = Task(executorPreference: monitoring) { await recordConnections() }
         defer { connections.cancel() }
         await withTaskGroup { group in
             let all = assignment.workloads.flatMap { workload in jobs(of: workload).map { (workload, $0, $1) } }
@@ -96,8 +98,8 @@ struct Work: Service {
             throw error
         }
         let length = holdLength(&random)
-        let work = Task { await hold([Paths.lock], contender, lease, for: length) }
-        let watch = Task {
+        let work = Task(executorPreference: monitoring) { await hold([Paths.lock], contender, lease, for: length) }
+        let watch = Task(executorPreference: monitoring) {
             for await event in lease.events { if case .lost = event { work.cancel() } }
         }
         await withTaskCancellationHandler {

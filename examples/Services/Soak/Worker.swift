@@ -17,6 +17,7 @@ struct WorkerAssignment: Assignment {
     /// The directory for journals.
     var directory: String
     var usesNIOTransport = false
+    var usesSessionFile: Bool = false
     /// How long each lock is held; `nil` for a random time.
     var holdLength: Duration?
     /// How long a holder keeps working during a shutdown, even if it is cancelled.

@@ -15,6 +15,7 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
 
     func run() async throws {
         exitWithParent()
+        Hang(of: assignment.number, in: assignment.directory).serve()
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
         let (requests, continuation) = AsyncStream.makeStream(of: Shutdown.Kind.self)
         let firstSignal = Task {
@@ -33,6 +34,9 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
     private func clientConfiguration() throws -> ZooKeeperClient.Configuration {
         var configuration = try assignment.environment.configuration("soak")
         if assignment.usesNIOTransport { configuration.transport = .nio }
+        if assignment.usesSessionFile {
+            configuration.sessionFile = SessionFile(path: "\(assignment.directory)/\(assignment.number).session")
+        }
         assignment.disabledRule?.apply(to: &configuration)
         // Lost connections and lost leases are expected here, so do not log them.
         configuration.logger.logLevel = .critical

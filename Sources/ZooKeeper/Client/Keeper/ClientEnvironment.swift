@@ -23,13 +23,14 @@ struct ClientEnvironment: Sendable {
     var createRoot: RootCreator? = { configuration throws(ZooKeeperError) in
         try await ZooKeeperClient.createRoot(configuration)
     }
-    var logsSettings = true
+    /// Such a client does not log its settings, and ignores its session file.
+    var isInMemory = false
 
     /// Returns an environment whose transports need no addresses, so the hosts in `servers` need not exist.
     static func inMemory(_ servers: ConnectString, makeTransport: @escaping @Sendable () -> any Transport) -> Self {
         Self(
             resolve: { servers.servers.contains($0) ? .init(addresses: [$0.description]) : HostResolver.resolve($0) },
-            checkTransport: { _ in }, makeTransport: { _ in makeTransport() }, createRoot: nil, logsSettings: false)
+            checkTransport: { _ in }, makeTransport: { _ in makeTransport() }, createRoot: nil, isInMemory: true)
     }
 
     private static func checkNetworkTransport(_ configuration: Configuration) throws(ZooKeeperError) {

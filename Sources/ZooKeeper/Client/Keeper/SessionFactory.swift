@@ -71,11 +71,38 @@ final class SessionFactory: Sendable {
 
     /// Creates a second handle for an existing session. The caller must end it.
     func takeOver(
-        _ identity: SessionIdentity, at targets: [ServerTarget], observer: @escaping Observer
+        _ identity: SessionIdentity, at targets: [ServerTarget], timeout: Duration? = nil, observer: @escaping Observer
     ) throws(ZooKeeperError) -> Session {
         try Session(
-            over: makeTransport(to: targets, identity: identity), timeout: client.configuration.sessionTimeout,
+            over: makeTransport(to: targets, identity: identity),
+            timeout: timeout ?? client.configuration.sessionTimeout,
             logger: client.logger, observer: observer)
+    }
+
+    /// Takes a session over and closes it.
+    ///
+    /// - Returns: `sessionExpired` if the session had already ended, `closed` if the close was sent, or another failure.
+    func tryToClose(
+        _ identity: SessionIdentity, at targets: [ServerTarget], timeout: Duration? = nil,
+        by deadline: ContinuousClock.Instant
+    ) async throws(ZooKeeperError) -> ZooKeeperError.Code {
+        let (end, opened) = (Promise<ZooKeeperError.Code>(), Promise<Result<Session, ZooKeeperError>>())
+        DetachedThread.start("zk-farewell") { [self] in
+            opened.resolve(
+                Result { () throws(ZooKeeperError) in
+                    try takeOver(identity, at: targets, timeout: timeout) { takeover, event in
+                        switch event {
+                        case .connected: takeover.end(.closed)
+                        case .ended(let code): end.resolve(code)
+                        case .suspended, .shuttingDown: break
+                        }
+                    }
+                })
+        }
+        let takeover = try await opened.value().get()
+        TimerThread.shared.schedule(at: deadline) { [weak takeover] in takeover?.end(.requestTimedOut) }
+        await takeover.closed.value()
+        return await end.value()
     }
 
     /// Closes a session on the servers after they have rejected a credential.
@@ -83,10 +110,9 @@ final class SessionFactory: Sendable {
     /// The servers keep such a session alive, but accept no more requests from its handle. A second handle therefore
     /// takes the session over and closes it. Otherwise its ephemeral znodes would remain until the session timed out.
     func closeOnServers(_ session: Session) {
-        guard let transport = session.transport.network, let identity = transport.identity else { return }
-        // Reuse the known addresses, because a DNS lookup would delay closing the client. Try the last server first.
-        let (known, server) = (transport.targets, session.server)
-        let targets = known.filter { $0.route.address == server } + known.filter { $0.route.address != server }
+        guard let identity = session.transport.network?.identity else { return }
+        // Reuse the known addresses, because a DNS lookup would delay closing the client.
+        let targets = session.targetsFromCurrentServer
         let opened = add(Entry(endsByItself: true))
         DetachedThread.start("zk-farewell") { [self] in
             let takeover = try? takeOver(identity, at: targets) { takeover, event in
@@ -112,5 +138,13 @@ final class SessionFactory: Sendable {
     private func add(_ entry: Entry) -> Promise<Session?> {
         entries.withLock { $0 = $0.filter { !$0.isFinished } + [entry] }
         return entry.session
+    }
+}
+
+extension Session {
+    /// The known servers, beginning with the latest one.
+    var targetsFromCurrentServer: [ServerTarget] {
+        let (known, server) = (transport.network?.targets ?? [], server)
+        return known.filter { $0.route.address == server } + known.filter { $0.route.address != server }
     }
 }

@@ -34,6 +34,7 @@ final class SessionKeeper: Sendable {
     let finished = Promise<Void>()
     private let rejectionProbe: RejectionProbe
     private let status: Status
+    private let sessionFile: SessionFileKeeper?
     /// The clock of the previous session, which the next one continues.
     private let earlierSilence = PthreadLocked(SilenceClock(connectingAt: .now))
     private let connectResult = Promise<Result<Void, ZooKeeperError>>()
@@ -50,6 +51,10 @@ final class SessionKeeper: Sendable {
         outages = OutageReporter(status, directory, chroot, connectResult: connectResult, log: log, metrics: metrics)
         failover = EarlyFailover(status, directory, factory)
         rejectionProbe = RejectionProbe(directory, factory)
+        sessionFile =
+            environment.isInMemory
+            ? nil : configuration.sessionFile.map { SessionFileKeeper($0, logger: configuration.logger) }
+        sessionFile?.start(for: self)
         metrics?.startSampling(self)
         if !DetachedThread.startNow("zk-open", { self.open(attempt: 0) }) {
             post(.openFailed(.threadShortage, isTransient: false), of: 0)
@@ -134,8 +139,9 @@ final class SessionKeeper: Sendable {
         guard broadcast.publish(.closed) else { return }
         let repair = chroot.cancel()
         for action in status.lifecycle.withLock({ $0.close() }) { perform(action) }
-        Task { [factory, finished] in
+        Task { [factory, finished, sessionFile] in
             await factory.close()
+            await sessionFile?.stop()
             _ = await repair?.value
             finished.resolve(())
         }
@@ -165,6 +171,10 @@ final class SessionKeeper: Sendable {
                         return await chroot.createParents(by: $0)
                     },
                     onRenewal: { [weak failover] in failover?.checkForStall() },
+                    onIdentity: { [sessionFile, handler = configuration.onNewSession] in
+                        sessionFile?.record($0)
+                        handler?($0)
+                    },
                     observer: { [weak self] session, event in self?.sessionChanged(session, event, attempt: attempt) })
             }
             // The event for its end may not have arrived yet, and the waiting calls must get the next session.

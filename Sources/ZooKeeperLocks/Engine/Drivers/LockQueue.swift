@@ -90,7 +90,7 @@ final class LockQueue: Sendable {
     ) async throws(LockError) -> Lease {
         var ticket = try startWait(queues, call, onPosition: onPosition)
         var outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
-        if ticket.firstAttempt != nil { try await waitAgainIfTimedOut(&ticket, &outcome, call) }
+        while mustWaitAgain(ticket, after: outcome, call) { try await waitAgain(&ticket, &outcome, call) }
         if let lease = endWait(of: ticket, outcome, file: file, line: line) { return lease }
         switch outcome {
         case .entered(let contender): throw report(await contender.error(), of: ticket)
@@ -99,15 +99,27 @@ final class LockQueue: Sendable {
         }
     }
 
-    /// Makes the second attempt of a call; see ``CancellationHistory``.
-    @inline(never) private func waitAgainIfTimedOut(
+    /// Returns whether the call's grant was returned, or its first attempt has timed out; see ``CancellationHistory``.
+    @inline(never) private func mustWaitAgain(_ ticket: LockTicket, after outcome: LockTicket.Outcome, _ call: CallPlan)
+        -> Bool
+    {
+        if case .entered(let contender) = outcome, !contender.collect() { return true }
+        return ticket.firstAttempt != nil && outcome.exitReason == .timedOut && !call.hasExpired
+    }
+
+    @inline(never) private func waitAgain(
         _ ticket: inout LockTicket, _ outcome: inout LockTicket.Outcome, _ call: CallPlan
     ) async throws(LockError) {
-        guard outcome.exitReason == .timedOut, let first = ticket.firstAttempt, !call.hasExpired else { return }
-        await pause(after: first, of: call)
+        var call = call.withPlace
+        if case .entered(let contender) = outcome, contender.exitInfo == nil {
+            await contender.release()
+            call = call.afterReturnedGrant
+        } else if let first = ticket.firstAttempt {
+            await pause(after: first, of: call)
+        }
         let previous = ticket
         defer { previous.plan.end() }
-        ticket = try startWait(ticket.queues, call.withPlace, after: previous, onPosition: ticket.onPosition)
+        ticket = try startWait(ticket.queues, call, after: previous, onPosition: ticket.onPosition)
         outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
     }
 

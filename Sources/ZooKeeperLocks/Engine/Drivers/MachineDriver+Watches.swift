@@ -24,7 +24,9 @@ extension MachineDriver {
     /// Passes a new listing to the session's waiters for permits, and returns it.
     @discardableResult
     func shareListing(_ listing: QueueListing, in services: SessionServices) -> QueueListing {
-        if let permits = lockQueue.policy.permits { services.permitWaiters.share(listing, permits: permits) }
+        guard let permits = lockQueue.policy.permits else { return listing }
+        services.permitPolling.recordListing(of: lockQueue.pathHash)
+        services.permitWaiters.share(listing, permits: permits)
         return listing
     }
 

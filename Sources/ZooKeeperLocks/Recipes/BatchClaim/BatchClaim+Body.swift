@@ -26,10 +26,11 @@ extension BatchClaim {
         line: Int = #line,
         _ body: (ClaimedBatch) async throws -> sending R
     ) async throws -> sending R {
-        let batch = try await client.behavior.untyped {
-            try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
+            }.run(body, isolation: isolation)
         }
-        return try await batch.run(body, isolation: isolation)
     }
 }
 
@@ -81,6 +82,8 @@ extension ClaimedBatch: BodyRunner {
     }
 
     func removeStopHandler(_ id: BodyStopID) { removeLossHandler(id.lossHandler) }
+
+    func collectForBody() throws { if !collect() { throw ReturnedGrant() } }
 
     func checkCancelledWork() throws {
         if core.withLock(\.holdsAnyItem), !client.behavior.acceptsCancelledWork(at: path) { throw CancellationError() }

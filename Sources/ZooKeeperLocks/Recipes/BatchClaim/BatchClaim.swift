@@ -131,10 +131,13 @@ public struct BatchClaim: Sendable {
         guard limit > .zero else { throw .session(Timeout(path: path).silenceError("batch claim", of: client)) }
         let place = try plan.takePlace(at: path, on: client, metrics: metrics, operation: "batch claim")
         defer { place?.leave() }
-        let deadline = ContinuousClock.now + limit.bounded
-        return try await CallPlan.endingAtShutdown(of: client, on: path, operation: "batch claim") {
-            () async throws(LockError) in
-            try await claim(items, upTo: count, by: deadline, (file, line))
+        while true {
+            let deadline = ContinuousClock.now + limit.bounded
+            let batch = try await CallPlan.endingAtShutdown(of: client, on: path, operation: "batch claim") {
+                () async throws(LockError) in
+                try await claim(items, upTo: count, by: deadline, (file, line))
+            }
+            if batch.collect() { return batch }
         }
     }
 
@@ -190,22 +193,16 @@ public struct BatchClaim: Sendable {
         }
         if case .failure(let failure) = await admission.wait.outcome() { return .failure(failure) }
         let run = ClaimRun(
-            self, items, wanted: count, in: session, by: deadline, ticket: admission.reservation.current?.ticket)
+            self, items, wanted: count, in: session, by: deadline, ticket: admission.reservation.current?.ticket,
+            origin: origin)
         switch await run.run() {
         case .failure(let failure): return .failure(failure)
-        case .success(let obtained):
-            let claimed = obtained.map {
-                ClaimedBatch.Claimed(
-                    ClaimedItem(
-                        id: items[$0.index].id, fencingToken: FencingToken(rawValue: $0.zxid), attempt: $0.attempt,
-                        previousOwner: $0.previous), $0.paths)
-            }
-            let batch = ClaimedBatch(self, claimed, session, file: origin.file, line: origin.line)
-            if let failure = await batch.confirm(by: deadline) {
+        case .success(let batch):
+            if let failure = await batch.confirm(by: deadline), !batch.isReturned {
                 await batch.releaseUnused()
                 return .failure(failure)
             }
-            batch.startRenewal()
+            if !batch.isReturned { batch.startRenewal() }
             // If a shutdown began during the claim, it would otherwise have to wait for the whole batch.
             guard !isRejectedByShutdown else {
                 await batch.releaseUnused()

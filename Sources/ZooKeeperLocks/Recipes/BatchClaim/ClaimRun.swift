@@ -12,7 +12,7 @@ final class ClaimRun: RequestOwner {
         var previous: Owner?
     }
 
-    typealias Outcome = Result<[Obtained], RequestFailure>
+    typealias Outcome = Result<ClaimedBatch, RequestFailure>
 
     private struct Core {
         var round: ClaimRound
@@ -35,19 +35,22 @@ final class ClaimRun: RequestOwner {
     /// The names that replace `marker` for the items whose earlier claim was abandoned.
     private let newMarkers = Locked<[Int: String]>([:])
     private let core: Locked<Core>
-    private let outcome = Promise<Outcome>()
+    private let outcome = PlainWait<Outcome>()
+    private let label: String?
+    private let origin: (file: String, line: Int)
 
     init(
         _ recipe: BatchClaim, _ items: [ItemName], wanted: Int, in session: Session,
         by deadline: ContinuousClock.Instant,
-        ticket: AdmissionDriver.Queue.Ticket?
+        ticket: AdmissionDriver.Queue.Ticket?, origin: (file: String, line: Int)
     ) {
+        (label, self.origin) = (recipe.currentLabel, origin)
         self.recipe = recipe
         self.session = session
         self.items = items
         self.deadline = deadline
         self.ticket = ticket
-        record = Owner.current(label: recipe.currentLabel, payload: recipe.options.payload).data
+        record = Owner.current(label: label, payload: recipe.options.payload).data
         core = Locked(Core(round: ClaimRound(items.map(\.id), wanted: wanted)))
     }
 
@@ -55,13 +58,13 @@ final class ClaimRun: RequestOwner {
 
     func run() async -> Outcome {
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [self] in
-            if let failure = core.withLock(\.failure) { outcome.resolve(.failure(failure)) }
+            if let failure = core.withLock(\.failure) { outcome.finish(.failure(failure)) }
         }
         defer { enclosingLoss?.end() }
         return await withTaskCancellationHandler {
             // This does nothing if the task has already been cancelled.
             advance()
-            return await outcome.value()
+            return await outcome.outcome()
         } onCancel: {
             end(RequestFailure(.cancelled))
             enclosingLoss?.notifyAgain()
@@ -86,10 +89,23 @@ final class ClaimRun: RequestOwner {
             case .claim(let index): send(.first, index)
             case .list: list(ItemName.Form.allCases.filter { form in items.contains { $0.form == form } })
             case nil:
-                if let obtained { outcome.resolve(.success(obtained.sorted { $0.index < $1.index })) }
+                if let obtained { outcome.finish(.success(batch(of: obtained))) }
                 return
             }
         }
+    }
+
+    /// Builds the batch here instead of in the calling task, which may hang.
+    private func batch(of obtained: [Obtained]) -> ClaimedBatch {
+        let claimed = obtained.sorted { $0.index < $1.index }.map {
+            ClaimedBatch.Claimed(
+                ClaimedItem(
+                    id: items[$0.index].id, fencingToken: FencingToken(rawValue: $0.zxid), attempt: $0.attempt,
+                    previousOwner: $0.previous), $0.paths)
+        }
+        let batch = ClaimedBatch(recipe, claimed, session, label: label, file: origin.file, line: origin.line)
+        batch.awaitCollection()
+        return batch
     }
 
     /// Adds the claimed items of each form to `held`, and then continues the round.
@@ -250,7 +266,7 @@ final class ClaimRun: RequestOwner {
             return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt, zxid: $0.zxid) }
         }
         guard let removals else { return }
-        let fail: @Sendable () -> Void = { [outcome] in outcome.resolve(.failure(failure)) }
+        let fail: @Sendable () -> Void = { [outcome] in outcome.finish(.failure(failure)) }
         TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout, fail)
         ClaimRemoval.start(removals) { [self] in
             // Wait twice: first for the claims in flight, and then for the releases that their responses trigger.

@@ -131,6 +131,8 @@ extension ClaimedBatch: HeldResource {
         core.withLock { body(&$0.holdState) }
     }
 
+    func awaitCollection() { if !isEmpty { awaitCollection(in: session) } }
+
     func endEarly(_ reason: LossReason) {
         let (lost, loss) = core.withLock { core -> ([Int], HoldState<ClaimEvent>.Loss?) in
             let held = core.itemStates.indices.filter { core.itemStates[$0] == .held }

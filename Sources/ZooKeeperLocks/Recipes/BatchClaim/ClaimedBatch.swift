@@ -64,12 +64,12 @@ public final class ClaimedBatch: Sendable {
     private let indices: [NodePath: Int]
     private let origin: (file: String, line: Int)
 
-    init(_ recipe: BatchClaim, _ claimed: [Claimed], _ session: Session, file: String, line: Int) {
+    init(_ recipe: BatchClaim, _ claimed: [Claimed], _ session: Session, label: String?, file: String, line: Int) {
         self.recipe = recipe
         self.session = session
         self.claimed = claimed
         origin = (file, line)
-        label = recipe.currentLabel
+        self.label = label
         items = claimed.map(\.item)
         // Compare names by their bytes, as the server does.
         indices = Dictionary(
@@ -121,6 +121,9 @@ public final class ClaimedBatch: Sendable {
     public func checkHeld(_ item: ClaimedItem.ID) throws(LockError) {
         _ = try index(ofHeld: item)
     }
+
+    /// Restarts the batch's `maximumHold`. See ``Lease/reportProgress()``.
+    public func reportProgress() { recordProgress() }
 
     /// Returns a copy of `transaction` that commits only while this batch holds the item. Use it to protect data stored
     /// in ZooKeeper. If the item is no longer held when the transaction runs, it fails with `noNode` or `badVersion`.
@@ -188,7 +191,12 @@ public final class ClaimedBatch: Sendable {
     /// Releases a batch on which no work was started, regardless of the lease's state. Records of earlier unfinished
     /// attempts are kept.
     func releaseUnused() async {
+        _ = collect()
         await release(Array(items.indices)) { [items] index, _ in items[index].attempt == 1 }
+    }
+
+    func releaseUncollected() {
+        remove(startRelease(Array(items.indices)) { [items] index, _ in items[index].attempt == 1 })
     }
 
     /// Releases all items. `isClean` decides which ones count as finished, even if the lease has since been lost.
@@ -199,8 +207,17 @@ public final class ClaimedBatch: Sendable {
     private typealias CleanReleaseCheck = @Sendable (_ index: Int, _ isLost: Bool) -> Bool
 
     private func release(_ indices: [Int], isClean: CleanReleaseCheck) async {
-        let removals = startRelease(indices, isClean)
-        guard !removals.isEmpty else { return }
+        guard let done = remove(startRelease(indices, isClean)) else { return }
+        let timer = TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout) { done.resolve(()) }
+        let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { done.resolve(()) }
+        await done.value()
+        enclosingLoss?.end()
+        TimerThread.shared.cancel(timer)
+    }
+
+    /// Starts the removals, and returns a promise for their end unless there are none.
+    @discardableResult private func remove(_ removals: [ClaimRemoval]) -> Promise<Void>? {
+        guard !removals.isEmpty else { return nil }
         let done = Promise<Void>()
         session.beginCleanup()
         ClaimRemoval.start(removals) { [self] in
@@ -212,11 +229,7 @@ public final class ClaimedBatch: Sendable {
             if holdsNothing { stopRenewal() }
             done.resolve(())
         }
-        let timer = TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout) { done.resolve(()) }
-        let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { done.resolve(()) }
-        await done.value()
-        enclosingLoss?.end()
-        TimerThread.shared.cancel(timer)
+        return done
     }
 
     /// Marks the items as released and returns the removals to start. Items that were already released are skipped.

@@ -32,7 +32,8 @@ public struct LeaderElection: Sendable {
         /// default is `true`, because the delay of about 1/12 of the session timeout is negligible for a long-running
         /// leader.
         public var waitsForConfirmedLease = true
-        /// The maximum length of one leadership term. See ``DistributedLock/Options/maximumHold``.
+        /// The maximum length of one leadership term, which ``Lease/reportProgress()`` restarts. See
+        /// ``DistributedLock/Options/maximumHold``.
         public var maximumTerm: Duration?
         /// How long the leader's work may continue after a request to resign, such as `zklock revoke`, or `nil` to leave
         /// the response to that work.
@@ -122,8 +123,10 @@ public struct LeaderElection: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await client.behavior.untyped { try await campaign(timeout: timeout, file: file, line: line) }.run(
-            body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped { try await campaign(timeout: timeout, file: file, line: line) }.run(
+                body, isolation: isolation)
+        }
     }
 
     /// Waits until this candidate becomes the leader. It remains the leader until you call ``Lease/resign()`` or the
@@ -176,7 +179,7 @@ public struct LeaderElection: Sendable {
                     timeout: nil, resignsOnRequest: options.revocationGracePeriod != nil, file: file, line: line)
                 elected = .now
                 try await lease.run({ try await runTerm(of: $0, lead) }, isolation: isolation)
-            } catch LockError.lost(path, _, token: _) {
+            } catch LockError.lost(path, _, token: _), is ReturnedGrant {
                 // Rejoin the election.
             } catch  where client.isOrderlyStop(error) {
                 return

@@ -100,9 +100,11 @@ public struct KeyedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await client.behavior.untyped {
-            try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-        }.run(body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
+            }.run(body, isolation: isolation)
+        }
     }
 
     /// Runs `body` under the lock for `key` if it is free, and returns `nil` otherwise.

@@ -30,8 +30,8 @@ extension DistributedLock {
         public var waitsForConfirmedLease = false
         /// The maximum time for which one holder may keep the lock, or `nil` for no limit. Must be at least one second.
         ///
-        /// The time is measured from the grant, even if the caller's actor is busy and has not yet seen the grant. A
-        /// holder that is alive but stuck goes through three stages:
+        /// The time is measured from the grant, even if the caller's actor is busy and has not yet seen the grant, or
+        /// from the latest ``Lease/reportProgress()``. A holder that is alive but stuck goes through three stages:
         ///
         /// 1. At 90% of the limit, it receives the warning ``LeaseEvent/holdEnds(_:)``.
         /// 2. At the limit, its lease is lost and its body is cancelled. A body that has not started is not run.

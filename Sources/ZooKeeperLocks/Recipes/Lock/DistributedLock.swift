@@ -160,8 +160,10 @@ public struct DistributedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
-            body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
+                body, isolation: isolation)
+        }
     }
 
     /// Runs `body` while holding the lock, if the lock is free. Otherwise, returns `nil` without running `body`.
@@ -202,7 +204,9 @@ public struct DistributedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+        }
     }
 
     func joinOrAcquire(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {

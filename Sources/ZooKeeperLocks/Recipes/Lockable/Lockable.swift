@@ -45,6 +45,8 @@ extension Lockable {
     ) async throws -> sending R {
         let grant = try await acquireLease(timeout: timeout)
         if let lease = grant as? Lease {
+            // The application's `acquireLease` may have begun to work, so this grant must not be returned.
+            _ = lease.currentLoss(.running)
             return try await lease.run({ _ in try await body(grant) }, isolation: isolation)
         }
         do {
@@ -109,11 +111,11 @@ extension Lockable {
         _ body: (Grant) async throws -> sending R
     ) async throws -> sending R? {
         if let recipe = self as? any LockRecipe {
-            guard let held = try await recipe.leaseIfAvailable(timeout: timeout, file: file, line: line) else {
-                return nil
-            }
-            // A recipe's `Grant` is `Lease`, so the cast cannot fail.
-            if let grant = held.lease as? Grant {
+            return try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout -> R? in
+                // A recipe's `Grant` is `Lease`, so the cast cannot fail.
+                guard let held = try await recipe.leaseIfAvailable(timeout: timeout, file: file, line: line),
+                    let grant = held.lease as? Grant
+                else { return nil }
                 return try await held.run({ _ in try await body(grant) }, isolation: isolation)
             }
         }

@@ -165,7 +165,9 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await newLease(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await newLease(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        }
     }
 
     /// Runs `body` while holding the locks, if all of them are free. Otherwise, returns `nil` without running `body`.
@@ -192,7 +194,9 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+        }
     }
 }
 

@@ -146,8 +146,11 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R {
-            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
-                body, isolation: isolation)
+            try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+                try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }
+                    .run(
+                        body, isolation: isolation)
+            }
         }
 
         /// Runs `body` while holding the lock, if the lock is available immediately. Otherwise, returns `nil` without
@@ -160,7 +163,9 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            try await leaseIfAvailable(timeout: nil, file: file, line: line)?.run(body, isolation: isolation)
+            try await ReturnedGrant.retrying(nil, isolation: isolation) { _ in
+                try await leaseIfAvailable(timeout: nil, file: file, line: line)?.run(body, isolation: isolation)
+            }
         }
 
         /// Runs `body` while holding the lock, if the lock is acquired within `timeout`. Otherwise, returns `nil`
@@ -175,7 +180,9 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+            try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+                try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+            }
         }
 
         func joinOrAcquire(

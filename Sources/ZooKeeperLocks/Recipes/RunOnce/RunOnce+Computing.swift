@@ -12,7 +12,7 @@ extension RunOnce {
     /// The maximum length of a shared error description, in UTF-8 bytes.
     private static let maximumDescriptionLength = 4096
 
-    /// Runs the lease's body, and returns `nil` if the lock was lost before the computation began.
+    /// Runs the lease's body, and returns `nil` if the lock was lost or returned before the computation began.
     func run(
         _ compute: (Lease) async throws -> [UInt8], _ call: Call, holding lease: Lease, isolation: isolated (any Actor)?
     ) async throws -> [UInt8]? {
@@ -29,6 +29,8 @@ extension RunOnce {
                         return try await shield.run { try await compute(lease) }
                     }
                 }, shield: shield, isolation: isolation)
+        } catch is ReturnedGrant {
+            return nil
         } catch LockError.lost(_, let reason, _) where result != nil || !hasBegun && reason != .heldTooLong {
             // A `maximumHold` that is too short for the first reads would end every further attempt too.
             // The lease may also be lost just after the result was stored, which other callers then receive.
@@ -43,11 +45,14 @@ extension RunOnce {
         let evaluator = call.evaluator
         while true {
             // The previous holder may already have stored a result.
-            let snapshot = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
-                try await readResultForWriting()
-            }
-            let decision = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
-                try await evaluate(snapshot, evaluator)
+            let (snapshot, decision) = try await lease.prepare {
+                let snapshot = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
+                    try await readResultForWriting()
+                }
+                let decision = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
+                    try await evaluate(snapshot, evaluator)
+                }
+                return (snapshot, decision)
             }
             if let value = try value(of: decision) { return value }
             let start = ContinuousClock.now

@@ -63,14 +63,21 @@ extension Lease {
     /// The task polls the clock, because a manual clock takes a sleeping task for an idle instance and moves on.
     func limitHold(to limit: Duration, on clock: any JobClock) -> Task<Void, any Error> {
         let limit = limit.bounded
-        let (end, tenth) = (clock.now.milliseconds + limit.milliseconds, limit / 10)
+        let (start, tenth) = (clock.now.milliseconds, limit / 10)
         return Task.detached { [contender] in
             func wait(until time: Int64) async throws {
                 while clock.now.milliseconds < time { try await Task.sleep(for: .milliseconds(50)) }
             }
-            try await wait(until: end - tenth.milliseconds)
-            contender.notify(.holdEnds(.now + tenth))
-            try await wait(until: end)
+            var (end, progress, hasWarned) = (start + limit.milliseconds, Uptime?.none, false)
+            while true {
+                let (now, latest) = (clock.now.milliseconds, contender.withHoldState(\.lastProgress))
+                if latest != progress { (end, progress, hasWarned) = (now + limit.milliseconds, latest, false) }
+                if now >= end - tenth.milliseconds, !exchange(&hasWarned, with: true) {
+                    contender.notify(.holdEnds(.now + tenth))
+                }
+                if now >= end { break }
+                try await Task.sleep(for: .milliseconds(50))
+            }
             contender.endEarly(.heldTooLong)
             let endOfGrace = clock.now.milliseconds + tenth.milliseconds
             // The body needs real time to stop, however fast the clock runs.

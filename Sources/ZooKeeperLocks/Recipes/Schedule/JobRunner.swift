@@ -147,16 +147,18 @@ struct JobRunner {
         defer { limit?.cancel() }
         while !isStopping {
             policy.beginRead(at: readClock())
-            let state = try await job.ledger.read(holding: lease)
+            let state = try await lease.prepare { try await job.ledger.read(holding: lease) }
             let (decision, timetable, now) = decide(state.record.value, state.control.value, holdsLock: true)
             guard case .run(let period, let request) = decision else { return }
             let publishes =
                 request == nil && timetables.needsPublishing(timetable, over: state.control.value)
             let attempt: JobLedger.Attempt?
             do {
-                attempt = try await job.ledger.begin(
-                    period, request: request, timetable: publishes ? timetable : nil, in: state, at: now,
-                    checksClock: job.options.clock == nil, holding: lease)
+                attempt = try await lease.prepare {
+                    try await job.ledger.begin(
+                        period, request: request, timetable: publishes ? timetable : nil, in: state, at: now,
+                        checksClock: job.options.clock == nil, holding: lease)
+                }
             } catch let error as JobLedger.ClockError {
                 reporter.log(
                     .error, "a scheduled job was skipped because of a wrong clock", ["zookeeper.error": "\(error)"])

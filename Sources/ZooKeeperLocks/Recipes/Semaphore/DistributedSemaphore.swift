@@ -164,8 +164,12 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await client.behavior.untyped { try await joinOrAcquire(count, timeout: timeout, file: file, line: line) }
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
+            }
             .run(body, isolation: isolation)
+        }
     }
 
     /// Runs `body` while holding permits, if they are free and no other contender is waiting. Otherwise, returns `nil`
@@ -195,9 +199,11 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
-        }?.run(body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.leaseUnlessTimedOut { () async throws(LockError) in
+                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
+            }?.run(body, isolation: isolation)
+        }
     }
 
     func joinOrAcquire(

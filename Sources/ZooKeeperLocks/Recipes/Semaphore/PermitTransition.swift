@@ -105,13 +105,16 @@ final class PermitTransition: Sendable {
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
+            // A lease that is returned meanwhile is no longer held, so the call waits again.
+            lease.holder.awaitCollection()
             let exists = try await plan.perform(
                 with: queue.client, on: queue.path, holding: plan.timeout == nil ? lease : nil
             ) { () async throws(ZooKeeperError) in
                 try await reserve.exists(at: queue.path, queue.client)
             }
-            return exists && lease.isHeld
+            return lease.holder.collect() && exists && lease.isHeld
         } catch {
+            guard lease.holder.collect() else { return false }
             // The lost lease was never returned to the caller, so rejoin the queue instead of throwing.
             if case .lost = error { return false }
             await lease.release()

@@ -225,8 +225,12 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await client.behavior.untyped { try await joinOrAcquire(keys, timeout: timeout, file: file, line: line) }
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.behavior.untyped {
+                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
+            }
             .run(body, isolation: isolation)
+        }
     }
 
     /// Runs `body` while holding the stripes of all `keys`, if all of them are free. Otherwise, returns `nil` without
@@ -255,9 +259,11 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
-        }?.run(body, isolation: isolation)
+        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
+            try await client.leaseUnlessTimedOut { () async throws(LockError) in
+                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
+            }?.run(body, isolation: isolation)
+        }
     }
 
     /// Joins the lease of an enclosing body if it covers the stripes of `keys`. Otherwise, acquires the stripes.

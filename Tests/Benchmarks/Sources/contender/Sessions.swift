@@ -29,7 +29,7 @@ actor Sessions {
         var configuration = ZooKeeperClient.Configuration(
             servers: server ?? servers.joined(separator: ","), behaviorVersion: behavior)
         configuration.sessionTimeout = timeout
-
+        configuration.sessionFile = getenv("ZOOKEEPER_SESSION_FILE").map { SessionFile(path: String(cString: $0)) }
         configuration.logger.logLevel = .error
         configuration.maximumWaitingCalls = waitingLimit
         return try await ZooKeeperClient.connect(configuration)

@@ -23,5 +23,6 @@ extension QueueDriver {
             if let previous { entries[previous] = nil }
             if let name { entries[name] = entry }
         }
+        if name != nil { entry.services.permitPolling.start(in: entry.session) }
     }
 }

@@ -15,11 +15,13 @@ final class SessionServices: Sendable {
     let fastPaths = FastPaths()
     let localHandoff = LocalHandoff()
     let permitWaiters = PermitWaiters()
+    let permitPolling = PermitPolling()
     let keys = KeyPaths()
     let deferredWork = DeferredWork()
     let leftovers = LeftoverNodesDriver()
     let renewals = PathRenewalDriver()
     let availability = Locked(AvailabilityCheck.History())
+    let returnedGrants = Locked(ReturnedGrants())
     let cancellations = Locked(CancellationHistory())
     /// The path hashes of semaphores whose ACLs have kept this session from touching another client's znode.
     let deniedTouches = Locked(RecentEvents<Int>())

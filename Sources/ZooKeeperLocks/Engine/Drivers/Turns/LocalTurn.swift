@@ -22,6 +22,8 @@ final class LocalTurn: LeaseHolder {
         holdState = Locked(HoldState(stickyEvent: revocation))
     }
 
+    var path: NodePath { contender.path }
+    var client: ZooKeeperClient { contender.client }
     var grant: (token: FencingToken, time: Uptime)? { (turn.token, start) }
 
     /// Whether the turn was lost, or the task that ends it is cancelled. One of its writes may then still be in flight.

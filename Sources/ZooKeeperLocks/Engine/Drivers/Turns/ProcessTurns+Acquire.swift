@@ -64,6 +64,7 @@ extension ProcessTurns {
         func grant(_ turn: LocalTurn) {
             // Measure the hold from now rather than from when the task resumes, because that task may itself be stuck.
             if let maximumHold { turn.limitHold(to: maximumHold) }
+            if let session = turn.contender.session { turn.awaitCollection(in: session, callSince: start) }
             finish(.granted(turn))
         }
     }
@@ -87,7 +88,7 @@ extension ProcessTurns {
         if let turn = takeTurn() {
             onPosition?(turn.contender.position(ahead: 0))
             if let limit = lockQueue.configuration.maximumHold { turn.limitHold(to: limit) }
-            let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
+            let lease = Lease(of: turn, token: turn.turn.token, deadline: call.deadline, file: file, line: line)
             observed?.ended(with: lease, isHandover: false)
             return lease
         }
@@ -126,8 +127,11 @@ extension ProcessTurns {
             }
             switch outcome {
             case .granted(let turn):
+                guard turn.collect() else {
+                    return try await self.wait(share, lockQueue, call.afterReturnedGrant, onPosition, file, line)
+                }
                 turn.crowdedSince.withLock { $0 = crowdedSince }
-                return Lease(of: turn, token: turn.turn.token, file: file, line: line)
+                return Lease(of: turn, token: turn.turn.token, deadline: call.deadline, file: file, line: line)
             case .left(.timedOut, _) where plan.onlyIfAvailable: throw noResponseError()
             case .left(.timedOut, let left):
                 throw await timeoutError(behind: left, after: .init(behind: ahead), plan.limit)

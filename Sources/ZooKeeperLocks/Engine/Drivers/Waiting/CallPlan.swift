@@ -30,6 +30,9 @@ struct CallPlan: Sendable {
         return plan
     }
 
+    /// The plan for a call that waits again after its grant was returned. After its timeout, it only tries.
+    var afterReturnedGrant: CallPlan { (hasExpired ? CallPlan(within: .zero) : self).withPlace }
+
     var waits: Bool { timeout != .zero }
     var hasExpired: Bool { deadline.map { $0 <= .now } ?? false }
 

@@ -1,0 +1,30 @@
+/// What another process needs in order to close a session. It contains the session's password, so never log it.
+package struct SessionRecord: Sendable {
+    let identity: SessionIdentity
+    let timeout: Duration
+    package var closeDelay: Duration = .zero
+
+    package var id: Int64 { identity.id }
+
+    /// The ID, the timeout and the delay in milliseconds, and the 16 bytes of the password, as decimal numbers.
+    package var text: String {
+        ([id, timeout.milliseconds, closeDelay.milliseconds] + identity.password.map(Int64.init)).map(String.init)
+            .joined(separator: " ")
+    }
+}
+
+extension SessionRecord {
+    package init?(text: some StringProtocol) {
+        let fields = text.split(separator: " ")
+        let (numbers, password) = (
+            fields.prefix(3).compactMap { Int64($0) }, fields.dropFirst(3).compactMap { UInt8($0) }
+        )
+        guard fields.count == 19, numbers.count == 3, password.count == 16, numbers[0] != 0,
+            (1...3_600_000).contains(numbers[1]),
+            SessionFile.closeDelays.contains(.milliseconds(numbers[2]))
+        else { return nil }
+        self.init(
+            identity: SessionIdentity(id: numbers[0], password: password), timeout: .milliseconds(numbers[1]),
+            closeDelay: .milliseconds(numbers[2]))
+    }
+}

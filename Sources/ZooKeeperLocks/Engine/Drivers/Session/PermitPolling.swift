@@ -1,0 +1,59 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// Lets free permits pass a waiter that has crashed, and therefore wakes no other.
+///
+/// In each heartbeat period, the session checks the semaphores for which it waits but has received no listing. One
+/// request serves all of a semaphore's waiters, and a listing follows only if the queue has changed.
+final class PermitPolling: Sendable {
+    private struct State {
+        var isScheduled: Bool = false
+        /// The path hashes of the semaphores that were listed in this period.
+        var listed: Set<Int> = []
+        /// The `pzxid` of each semaphore before its latest listing by this object.
+        var changes: [Int: Int64] = [:]
+    }
+
+    /// Beyond this number of semaphores, each period checks a random sample.
+    private static let maximumChecks: Int = 256
+
+    private let state: Locked<State> = Locked(State())
+
+    func recordListing(of pathHash: Int) { state.withLock { if $0.isScheduled { $0.listed.insert(pathHash) } } }
+
+    /// Call this after adding one of the session's ``PermitWaiters``.
+    func start(in session: Session) {
+        guard !state.withLock({ exchange(&$0.isScheduled, with: true) }) else { return }
+        TimerThread.shared.schedule(at: .now + session.timeout / 8) { [weak session] in
+            if let session { session.services.permitPolling.poll(session) }
+        }
+    }
+
+    private func poll(_ session: Session) {
+        let previous = state.withLock { exchange(&$0, with: State()) }
+        let waiters = session.services.permitWaiters.entries.withLock { Array($0.values) }
+        guard !waiters.isEmpty else { return }
+        start(in: session)
+        guard session.connectionStatus == .connected else { return }
+        // The first waiter watches the whole queue, and shares its listings.
+        let quiet = Dictionary(grouping: waiters.map(\.driver), by: \.lockQueue.pathHash).filter {
+            !previous.listed.contains($0.key) && !$0.value.contains(where: \.isNextInLine)
+        }
+        state.withLock { $0.changes = previous.changes.filter { quiet[$0.key] != nil } }
+        for (hash, drivers) in quiet.shuffled().prefix(Self.maximumChecks) {
+            check(drivers[0].lockQueue, changedSince: previous.changes[hash], in: session)
+        }
+    }
+
+    private func check(_ queue: LockQueue, changedSince known: Int64?, in session: Session) {
+        let (services, limit) = (session.services, queue.client.configuration.requestTimeout)
+        session.submit(.exists(queue.path, watch: nil), deadline: .now + limit) { [self] result in
+            guard case .success(.stat(let stat)) = result, stat.pzxid != known else { return }
+            services.listings.list(queue.path, in: session, within: limit) { [self] result in
+                guard case .success(let children) = result else { return }
+                state.withLock { $0.changes[queue.pathHash] = stat.pzxid }
+                services.permitWaiters.share(children.read { QueueListing($0) }, permits: queue.policy.permits ?? 0)
+            }
+        }
+    }
+}

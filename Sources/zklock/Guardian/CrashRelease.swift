@@ -1,0 +1,50 @@
+import Glibc
+import Logging
+import ZooKeeper
+
+/// Lets the guardian close the session of a zklock that was killed. Their socket takes the place of a session file.
+struct CrashRelease {
+    private var configuration: ZooKeeperClient.Configuration
+    private let holderDelay: Duration?
+    private let zklock: pid_t = getpid()
+    /// `nil` if zklock has no session, or ends it itself.
+    var session: SessionRecord?
+    /// Whether a command has been started under the lock that the session holds.
+    var hasStartedCommand: Bool = false
+
+    /// Call this in zklock, before the fork.
+    init(_ plan: RunPlan) {
+        (configuration, holderDelay) = (plan.configuration, plan.crashReleaseDelay)
+        configuration.logger = Logger(label: "zklock") { _ in SwiftLogNoOpLogHandler() }
+        configuration.connectTimeout = .seconds(4)
+    }
+
+    /// Exits, after closing the session if that is safe. Call this once zklock's socket has closed.
+    func exit() -> Never {
+        guard var dead = session, let delay = hasStartedCommand ? holderDelay : .zero, !hasChildren,
+            waitForZklockToExit()
+        else { Glibc.exit(0) }
+        dead.closeDelay = delay
+        // A script may be waiting for the end of the command's output.
+        StandardDescriptors.detachInputAndOutput()
+        dup2(STDOUT_FILENO, STDERR_FILENO)
+        // This ends the process even if it cannot start any thread.
+        signal(SIGALRM) { _ in _exit(0) }
+        SignalMask.all.without(SIGALRM).apply()
+        alarm(UInt32((delay + .seconds(20)).components.seconds))
+        Zklock.runAsync { [configuration, dead] in
+            _ = try await ZooKeeperClient.with(configuration) { try await $0.closeSession(of: dead) }
+        }
+    }
+
+    private var hasChildren: Bool {
+        while waitpid(-1, nil, WNOHANG) > 0 {}
+        return waitpid(-1, nil, WNOHANG) >= 0 || errno != ECHILD
+    }
+
+    /// A dying process closes its sockets shortly before its children get a new parent.
+    private func waitForZklockToExit() -> Bool {
+        for _ in 0..<500 where getppid() == zklock { usleep(2000) }
+        return getppid() != zklock
+    }
+}

@@ -1,0 +1,200 @@
+import Dispatch
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+import _ZooKeeperMutex
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// An actor whose executor can stop running its tasks, as a deadlock would.
+private actor Instance {
+    final class Executor: SerialExecutor {
+        private let queue = DispatchQueue(label: "instance")
+        /// The number of jobs that may still start, and those that wait.
+        private let state = Locked((allowance: Int.max, waiting: [UnownedJob]()))
+
+        var isHung: Bool { state.withLock { !$0.waiting.isEmpty } }
+
+        func enqueue(_ job: consuming ExecutorJob) {
+            let job = UnownedJob(job)
+            let mayRun = state.withLock { state in
+                state.allowance -= 1
+                if state.allowance < 0 { state.waiting.append(job) }
+                return state.allowance >= 0
+            }
+            if mayRun { queue.async { job.runSynchronously(on: self.asUnownedSerialExecutor()) } }
+        }
+
+        func allow(_ count: Int) {
+            for job in state.withLock({ exchange(&$0, with: (count, [])).waiting }) { enqueue(ExecutorJob(job)) }
+        }
+    }
+
+    nonisolated let executor = Executor()
+    nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
+
+    func call(
+        _ recipe: CalledRecipe, on client: ZooKeeperClient, timeout: Duration? = nil, _ body: @Sendable () -> Void
+    ) async throws {
+        try await recipe.call(on: client, timeout: timeout, body)
+    }
+}
+
+@Suite(.lightweight, .toleratesSchedulingDelay(upTo: .milliseconds(200))) struct HungCallerTests {
+    private static let configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(3))
+
+    /// The number of the client's znodes that hold or await a lock under `path`.
+    private func contenders(of client: ZooKeeperClient, under path: NodePath) async throws -> Int {
+        var count = try await client.exists(path)?.ephemeralOwner == client.sessionID ? 1 : 0
+        for name in try await client.childrenIfExists(path) ?? [] {
+            count += try await contenders(of: client, under: path.appending(name))
+        }
+        return count
+    }
+
+    private func expectNoContenders(of client: ZooKeeperClient, _ comment: Comment) async throws {
+        let end = ContinuousClock.now + .seconds(40)
+        while try await contenders(of: client, under: NodePath("/r")) > 0 {
+            try #require(.now < end, comment)
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+
+    /// The instance hangs after each number of jobs in turn, which covers every suspension between a call and its body.
+    @Test(arguments: CalledRecipe.allCases.filter { $0 != .changePermits && $0 != .changeStripes })
+    func grantIsReturnedWhereverItsTaskHangs(recipe: CalledRecipe) async throws {
+        let lines = Recorder<String>()
+        try await withThrowingDiscardingTaskGroup { group in
+            for jobs in 1...(recipe == .job ? 24 : 8) { group.addTask { try await hang(recipe, after: jobs, lines) } }
+        }
+        try await waitUntil { lines.all.contains { $0.contains("did not start the work in time") } }
+    }
+
+    private func hang(_ recipe: CalledRecipe, after jobs: Int, _ lines: Recorder<String>) async throws {
+        try await MemoryEnsemble().with(Self.configuration.logging(to: lines)) { client in
+            let (instance, runs) = (Instance(), Counter())
+            defer { instance.executor.allow(.max) }
+            instance.executor.allow(jobs)
+            let call = Task { try await instance.call(recipe, on: client) { runs.add() } }
+            defer { call.cancel() }
+            try await waitUntil { instance.executor.isHung || runs.value > 0 }
+            guard runs.value == 0 else { return }
+            try await expectNoContenders(of: client, "hung after \(jobs) jobs")
+            instance.executor.allow(.max)
+            guard recipe != .job else { return try await waitUntil { runs.value > 0 } }
+            try await call.value
+            #expect(runs.value == 1)
+        }
+    }
+
+    /// Forty session timeouts would exceed the limit of `expectNoContenders`.
+    @Test(arguments: [CalledRecipe.lock, .turn]) func manyWaitersCostOneSessionTimeoutAndThenWaitAgain(
+        recipe: CalledRecipe
+    ) async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { other in
+            try await ensemble.with(Self.configuration) { client in
+                let (instance, runs, lock) = (Instance(), Counter(), try other.lock("/r"))
+                defer { instance.executor.allow(.max) }
+                let first = try await lock.acquire()
+                instance.executor.allow(40)
+                let calls = (0..<40).map { _ in Task { try await instance.call(recipe, on: client) { runs.add() } } }
+                try await waitForChildren(of: lock.path, other, count: recipe == .lock ? 41 : 2)
+                await first.release()
+                try await expectNoContenders(of: client, "the waiters remain")
+                let second = try await lock.acquire()
+                instance.executor.allow(.max)
+                try await waitForChildren(of: lock.path, other, count: recipe == .lock ? 41 : 2)
+                #expect(runs.value == 0)
+                await second.release()
+                for call in calls { try await call.value }
+                #expect(runs.value == 40)
+            }
+        }
+    }
+
+    /// The second job takes the lease, and the third starts the body.
+    @Test(arguments: [1, 2]) func taskThatResumesAfterItsTimeoutFindsTheLockBusy(jobs: Int) async throws {
+        try await MemoryEnsemble().with(Self.configuration) { client in
+            let (instance, lock) = (Instance(), try client.lock("/r"))
+            defer { instance.executor.allow(.max) }
+            let first = try await lock.acquire()
+            instance.executor.allow(jobs)
+            let call = Task {
+                try await instance.call(.lock, on: client, timeout: .seconds(2)) { Issue.record("the body ran") }
+            }
+            try await waitForChildren(of: lock.path, client, count: 2)
+            await first.release()
+            let second = try await lock.acquire(timeout: .seconds(40))
+            instance.executor.allow(.max)
+            let error = await #expect(throws: LockError.self) { try await call.value }
+            #expect(error?.category == .busy)
+            await second.release()
+        }
+    }
+
+    @Test func onlyCallsFromBeforeAnUnnoticedReturnGetLessTime() {
+        var (grants, now) = (ReturnedGrants(), Uptime.now)
+        func limits() -> [Duration?] {
+            [now, now + .seconds(1), nil].map { grants.shortLimit(forCallSince: $0, sessionTimeout: .seconds(32)) }
+        }
+        grants.recordReturn(hadShortLimit: false, at: now)
+        #expect(limits() == [.seconds(1), nil, nil])
+        grants.recordReturn(hadShortLimit: true, at: now + .seconds(1))
+        #expect(limits() == [.milliseconds(500), nil, nil])
+        for _ in 0..<2 { grants.recordResumption() }
+        #expect(limits() == [nil, nil, nil])
+    }
+
+    @Test func progressReportsRestartTheLimitUntilTheyStop() async throws {
+        try await InterceptedEnsemble().with { client, _ in
+            let lease = try await client.lock("/l", options: .init(maximumHold: .seconds(2))).acquire()
+            let batch = try await client.batchClaim("/b", options: .init(maximumHold: .seconds(2))).claim(
+                ["a"], upTo: 1)
+            let end = ContinuousClock.now + .seconds(5)
+            while .now < end {
+                lease.reportProgress()
+                batch.reportProgress()
+                try await Task.sleep(for: .milliseconds(50))
+            }
+            #expect(lease.isHeld && batch.isHeld)
+            try await client.lock("/l").acquire().release()
+            for await _ in batch.events {}
+            #expect(lease.currentLoss() == .heldTooLong && batch.lossByNow() == .heldTooLong)
+        }
+    }
+
+    @Test func freePermitsPassADeadWaiterWithOneListing() async throws {
+        let ensemble = InterceptedEnsemble(tick: 1000)
+        try await ensemble.with { holder, _ in
+            try await ensemble.with { dead, deadRequests in
+                try await ensemble.with(Self.configuration) { client, requests in
+                    let all = try await holder.semaphore("/s", permits: 5).acquire(permits: 5)
+                    let first = Task { try await dead.semaphore("/s", permits: 5).withPermits { _ in } }
+                    try await waitForChildren(of: all.path, holder, count: 2)
+                    let waiters = (0..<4).map { _ in
+                        Task { try await client.semaphore("/s", permits: 5).acquire(timeout: .seconds(10)) }
+                    }
+                    try await waitForChildren(of: all.path, holder, count: 6)
+                    let (checks, listings) = (Counter(), Counter())
+                    requests.setRule {
+                        if case .exists(all.path, _) = $0 { checks.add() }
+                        if case .children = $0, checks.value >= 2 { listings.add() }
+                        return .forward
+                    }
+                    try await waitUntil { checks.value >= 4 }
+                    #expect(listings.value == 0, "an unchanged queue needs no listing")
+                    deadRequests.setRule { _ in .pause }
+                    defer { deadRequests.resume() }
+                    await all.release()
+                    var leases: [Lease] = []
+                    for waiter in waiters { leases.append(try await waiter.value) }
+                    #expect(listings.value == 1)
+                    for lease in leases { await lease.release() }
+                    first.cancel()
+                }
+            }
+        }
+    }
+}
