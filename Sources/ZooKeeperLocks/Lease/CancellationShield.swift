@@ -1,3 +1,4 @@
+import Logging
 import ZooKeeper
 import _ZooKeeperMutex
 
@@ -31,7 +32,16 @@ final class CancellationShield: Sendable {
     /// Records the caller's cancellation, and returns whether the body continues.
     func absorbsCancellation() -> Bool {
         guard stage.withLock({ exchange(&$0, with: .cancelled) }) == .working else { return false }
-        if lease.contender.configuration.maximumHold == nil { lease.contender.limitHold(to: limit) }
+        if lease.contender.configuration.maximumHold == nil {
+            lease.contender.limitHold(to: limit)
+            _ = lease.holder.onLoss { [client = lease.client, path = lease.path] reason in
+                guard reason == .heldTooLong else { return }
+                client.reportLimited(
+                    .warning,
+                    "a RunOnce body was still running a minute after its caller was cancelled; set maximumHold or report progress",
+                    metadata: ["zookeeper.lock.path": "\(path)"])
+            }
+        }
         return true
     }
 }

@@ -90,7 +90,7 @@ final class LockQueue: Sendable {
     ) async throws(LockError) -> Lease {
         var ticket = try startWait(queues, call, onPosition: onPosition)
         var outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
-        while mustWaitAgain(ticket, after: outcome, call) { try await waitAgain(&ticket, &outcome, call) }
+        while mustWaitAgain(ticket, after: outcome) { try await waitAgain(&ticket, &outcome, call) }
         if let lease = endWait(of: ticket, outcome, file: file, line: line) { return lease }
         switch outcome {
         case .entered(let contender): throw report(await contender.error(), of: ticket)
@@ -100,11 +100,9 @@ final class LockQueue: Sendable {
     }
 
     /// Returns whether the call's grant was returned, or its first attempt has timed out; see ``CancellationHistory``.
-    @inline(never) private func mustWaitAgain(_ ticket: LockTicket, after outcome: LockTicket.Outcome, _ call: CallPlan)
-        -> Bool
-    {
+    @inline(never) private func mustWaitAgain(_ ticket: LockTicket, after outcome: LockTicket.Outcome) -> Bool {
         if case .entered(let contender) = outcome, !contender.collect() { return true }
-        return ticket.firstAttempt != nil && outcome.exitReason == .timedOut && !call.hasExpired
+        return ticket.firstAttempt != nil && ticket.interruption == .timedOut && !outcome.isGranted
     }
 
     @inline(never) private func waitAgain(

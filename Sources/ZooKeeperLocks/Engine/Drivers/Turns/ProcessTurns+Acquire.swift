@@ -27,6 +27,9 @@ extension ProcessTurns {
             }
         }
 
+        /// This is lower than for a queue of znodes, because the tasks of other processes cannot be counted.
+        static let crowdSize: Int = 2
+
         private let wait = Locked(WaitState<Outcome>())
         let onPosition: (@Sendable (QueuePosition) -> Void)?
         let maximumHold: Duration?
@@ -52,7 +55,7 @@ extension ProcessTurns {
             let ticket = turns.waitingContender?.ticket
             var isCrowded: Bool {
                 progress.withLock { $0.isCrowded }
-                    && Overtime.isCrowded(ahead: turns.state.withLock { $0.machine.waiters.count }, policy: .exclusive)
+                    && turns.state.withLock { $0.machine.waiters.count } >= Self.crowdSize
             }
             var deadline = progress.withLock { $0.deadline }
             defer { progress.withLock { $0.deadline = deadline } }
@@ -164,7 +167,7 @@ extension ProcessTurns {
             let services = isFirst ? lockQueue.client.currentSession?.services : nil
             let first = services.flatMap { lockQueue.firstAttempt(timeout: plan.timeout, $0) }
             waiter.progress.withLock {
-                $0 = (WaitDeadline(firstAttempt: first), Overtime.isCrowded(ahead: ahead, policy: .exclusive))
+                $0 = (WaitDeadline(firstAttempt: first), ahead >= Waiter.crowdSize)
             }
             plan.start(waiter, until: first?.end) { [self] in
                 leave(ticket, $0)

@@ -20,12 +20,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         case entered(Contender)
         case neverEntered(QueueMachine.ExitReason, AdmissionDelay?)
 
-        var exitReason: QueueMachine.ExitReason? {
-            switch self {
-            case .entered(let contender): contender.exitInfo?.reason
-            case .neverEntered(let reason, _): reason
-            }
-        }
+        var isGranted: Bool { if case .entered(let contender) = self { contender.exitInfo == nil } else { false } }
     }
 
     private struct State {
@@ -244,7 +239,10 @@ final class LockTicket: CallWait, AdmissionWaiter {
 
     private func abandon(_ reason: QueueMachine.ExitReason) {
         let (contender, wasEnded) = state.withLock { ($0.contender, exchange(&$0.isEnded, with: $0.contender == nil)) }
-        if let contender { return contender.abandonWait(reason) }
+        // A first attempt reports no error, so it needs none of the requests that explain a timeout.
+        if let contender {
+            return contender.abandonWait(reason == .timedOut && firstAttempt != nil ? .cancelled : reason)
+        }
         guard !wasEnded else { return }
         let reservation = state.withLock { $0.reservation.take() }
         let delay = reservation?.expire()
