@@ -53,9 +53,3 @@ extension Transport {
     /// The transport if it connects to real servers, or `nil` for an in-memory one.
     var network: (any NetworkTransport)? { self as? any NetworkTransport }
 }
-
-/// The ID and password of a session, with which a second transport can take the session over.
-struct SessionIdentity: Sendable {
-    var id: Int64
-    var password: [UInt8]
-}

@@ -16,7 +16,8 @@ struct ReturnedGrant: Error {
         }
     }
 
-    @inline(never) private static func shorten(_ timeout: inout Duration?, after error: any Error) throws {
+    /// Rethrows any other error. The most common methods call this in their own loops, which saves each waiter a frame.
+    @inline(never) static func shorten(_ timeout: inout Duration?, after error: any Error) throws {
         // A cast that fails costs much more than this comparison.
         guard type(of: error) == Self.self, let returned = error as? Self else { throw error }
         if let deadline = returned.deadline { timeout = timeout.map { max(min($0, deadline - .now), .zero) } }

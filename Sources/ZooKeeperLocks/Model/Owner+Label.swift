@@ -1,7 +1,12 @@
+import Synchronization
 import ZooKeeper
 
 extension Owner {
-    @TaskLocal static var scopedLabel: String?
+    @TaskLocal private static var taskLabel: String?
+    /// Saves each lock call the task-local lookup in a process that never sets a label.
+    private static let hasTaskLabels: Atomic<Bool> = Atomic(false)
+
+    static var scopedLabel: String? { hasTaskLabels.load(ordering: .relaxed) ? taskLabel : nil }
 
     /// Runs `operation`, and gives every lock that it requests the label `label` instead of the one in the lock's
     /// options. Use it to show which request holds a lock, in `zklock ls`, in timeout errors and in the log of a loss.
@@ -24,7 +29,8 @@ extension Owner {
     public static func withLabel<R>(
         _ label: String?, isolation: isolated (any Actor)? = #isolation, _ operation: () async throws -> R
     ) async rethrows -> R {
-        try await $scopedLabel.withValue(label, operation: operation, isolation: isolation)
+        hasTaskLabels.store(true, ordering: .relaxed)
+        return try await $taskLabel.withValue(label, operation: operation, isolation: isolation)
     }
 
     /// Returns the error for a label that is too long, or `nil` if the label is valid.

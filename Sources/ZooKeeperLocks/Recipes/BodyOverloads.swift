@@ -67,10 +67,13 @@ extension KeyedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-            }.run({ try await body($0) }, isolation: isolation)
+        var timeout = timeout
+        while true {
+            do {
+                return try await client.behavior.untyped {
+                    try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
+                }.run({ try await body($0) }, isolation: isolation)
+            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }
 
@@ -147,9 +150,14 @@ extension DistributedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
-                { try await body($0) }, isolation: isolation)
+        var timeout = timeout
+        while true {
+            do {
+                return try await client.behavior.untyped {
+                    try await joinOrAcquire(timeout: timeout, file: file, line: line)
+                }.run(
+                    { try await body($0) }, isolation: isolation)
+            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }
 

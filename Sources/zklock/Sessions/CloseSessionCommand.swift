@@ -6,7 +6,7 @@ struct CloseSessionCommand: AsyncParsableCommand {
         commandName: "close-session",
         abstract: "Free the locks of a crashed service by closing the session in its session file.",
         discussion: """
-            A service that sets ZOOKEEPER_SESSION_FILE holds a kernel lock on that file while it runs, so this command \
+            A service with a session file holds a kernel lock on that file while it runs, so this command \
             never closes the session of a live process. Run it on the same machine and as the same user, with the \
             service's servers, TLS and SASL settings. It first waits for the close delay that the service has recorded.
 
@@ -34,7 +34,8 @@ struct CloseSessionCommand: AsyncParsableCommand {
         if watch { return try await watch(path, ZooKeeperClient(configuration)) }
         do {
             guard try LockedSessionFile.hasContents(at: path) else {
-                return _ = Zklock.writeOutput("\(path.sanitized) has no session\n")
+                return _ = Zklock.writeOutput(
+                    "\(path.sanitized) is empty or missing, so there is no session to close\n")
             }
             // Connect first, so that wrong settings leave the session to the restarted service.
             try await ZooKeeperClient.with(configuration) { client in
@@ -66,7 +67,7 @@ struct CloseSessionCommand: AsyncParsableCommand {
                     // The next process can crash during this one's delay.
                     Task {
                         do { try await Self.close(dead, client) } catch {
-                            Zklock.printMessage("session file \(path): \(error)")
+                            Zklock.printMessage("session file \(path): its session is left to expire: \(error)")
                         }
                     }
                 }

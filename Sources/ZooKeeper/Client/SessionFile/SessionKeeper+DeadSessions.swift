@@ -13,7 +13,8 @@ extension SessionKeeper {
         if dead.closeDelay > .zero, (try? await Task.sleep(for: dead.closeDelay)) == nil {
             throw ZooKeeperError(.cancelled, operation: operation)
         }
-        let targets = try await workingTargets(operation, until: .now + dead.timeout)
+        // Sessions do not expire while the servers are down.
+        let targets = try await workingTargets(operation, until: .now + .seconds(600))
         // The response to a close can be lost, so only the next takeover confirms it.
         for attempt in 1...3 where !Task.isCancelled {
             switch try await factory.tryToClose(

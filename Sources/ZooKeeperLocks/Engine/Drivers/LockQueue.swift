@@ -93,10 +93,20 @@ final class LockQueue: Sendable {
         while mustWaitAgain(ticket, after: outcome) { try await waitAgain(&ticket, &outcome, call) }
         if let lease = endWait(of: ticket, outcome, file: file, line: line) { return lease }
         switch outcome {
-        case .entered(let contender): throw report(await contender.error(), of: ticket)
+        case .entered(let contender): try await fail(contender)
         case .neverEntered(let reason, let delay):
-            throw report(ticket.error(for: reason, at: path, delay: delay), of: ticket)
+            try fail(ticket, for: reason, after: delay)
         }
+    }
+
+    @inline(never) private func fail(_ contender: Contender) async throws(LockError) -> Never {
+        throw report(await contender.error(), of: contender.ticket)
+    }
+
+    @inline(never) private func fail(
+        _ ticket: LockTicket, for reason: QueueMachine.ExitReason, after delay: AdmissionDelay?
+    ) throws(LockError) -> Never {
+        throw report(ticket.error(for: reason, at: path, delay: delay), of: ticket)
     }
 
     /// Returns whether the call's grant was returned, or its first attempt has timed out; see ``CancellationHistory``.
@@ -153,8 +163,8 @@ final class LockQueue: Sendable {
         return lease
     }
 
-    @inline(never) private func report(_ error: LockError, of ticket: LockTicket) -> LockError {
-        let error = ticket.plan.explaining(error)
+    @inline(never) private func report(_ error: consuming LockError, of ticket: LockTicket) -> LockError {
+        let error = ticket.plan.hasObstacle ? ticket.plan.explaining(error) : error
         // A call that shares a result cancels its own wait when that result arrives.
         if let start = ticket.crowdedSince, Task.isCancelled, !configuration.sharesResult {
             recordCancellation(in: ticket.queues, waitingSince: start)

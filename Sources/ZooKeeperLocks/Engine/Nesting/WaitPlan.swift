@@ -37,6 +37,7 @@ struct WaitPlan: Sendable {
     private(set) var limit: AdmissionDemand.Timeout?
 
     var onlyIfAvailable: Bool { timeout == .zero }
+    var hasObstacle: Bool { obstacle != nil }
 
     /// Creates the plan of a shared contender, which waits for as long as any of its tasks does, even in a shutdown.
     init(sharedAtDepth depth: Int, onlyIfAvailable: Bool) {

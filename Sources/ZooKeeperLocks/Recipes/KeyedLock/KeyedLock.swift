@@ -100,10 +100,13 @@ public struct KeyedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-            }.run(body, isolation: isolation)
+        var timeout = timeout
+        while true {
+            do {
+                return try await client.behavior.untyped {
+                    try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
+                }.run(body, isolation: isolation)
+            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }
 

@@ -160,9 +160,14 @@ public struct DistributedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
-                body, isolation: isolation)
+        var timeout = timeout
+        while true {
+            do {
+                return try await client.behavior.untyped {
+                    try await joinOrAcquire(timeout: timeout, file: file, line: line)
+                }.run(
+                    body, isolation: isolation)
+            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }
 

@@ -1,3 +1,9 @@
+/// The ID and password of a session, with which a second transport can take the session over.
+struct SessionIdentity: Sendable {
+    var id: Int64
+    var password: [UInt8]
+}
+
 /// What another process needs in order to close a session. It contains the session's password, so never log it.
 package struct SessionRecord: Sendable {
     let identity: SessionIdentity
