@@ -41,25 +41,25 @@ extension LockError {
         case .lost: .lost
         case .released, .wouldDeadlock, .noContender, .notRevocable: .invalidUse
         case .permitsDisagree, .stripesDisagree: .misconfigured
-        case .session(let error): Self.category(of: error)
+        case .session(let error): Self.category(of: error.code, error.diagnosis)
         }
     }
 
-    private static func category(of error: ZooKeeperError) -> Category {
-        switch error.diagnosis {
+    private static func category(of code: ZooKeeperError.Code, _ diagnosis: ZooKeeperError.Diagnosis?) -> Category {
+        switch diagnosis {
         case .backlog: return .overloaded
         case .tooLarge: return .invalidUse
         case .storedData: return .misconfigured
         case .outage: return .unavailable
         case nil: break
         }
-        switch error.code {
+        switch code {
         case .requestTimedOut: return .unavailable
         case .cancelled: return .cancelled
         case .closed: return .shuttingDown
         case .tooManyEphemeralNodes, .tooManyWatches, .tooManySessions, .tooManyWaitingCalls: return .overloaded
         case .invalidArgument, .invalidPath, .invalidACL, .dataTooLarge: return .invalidUse
-        default: return error.isRetriable ? .unavailable : .misconfigured
+        default: return ZooKeeperError(code, operation: "").isRetriable ? .unavailable : .misconfigured
         }
     }
 }

@@ -69,10 +69,11 @@ extension KeyedLock {
     ) async throws -> R {
         var timeout = timeout
         while true {
+            let held = try await client.behavior.untyped {
+                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
+            }
             do {
-                return try await client.behavior.untyped {
-                    try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-                }.run({ try await body($0) }, isolation: isolation)
+                return try await held.run({ try await body($0) }, isolation: isolation)
             } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }
@@ -152,11 +153,11 @@ extension DistributedLock {
     ) async throws -> R {
         var timeout = timeout
         while true {
+            let held = try await client.behavior.untyped {
+                try await joinOrAcquire(timeout: timeout, file: file, line: line)
+            }
             do {
-                return try await client.behavior.untyped {
-                    try await joinOrAcquire(timeout: timeout, file: file, line: line)
-                }.run(
-                    { try await body($0) }, isolation: isolation)
+                return try await held.run({ try await body($0) }, isolation: isolation)
             } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }

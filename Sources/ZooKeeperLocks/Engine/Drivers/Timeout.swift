@@ -76,13 +76,13 @@ struct Timeout {
 
     private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
         let isBacklog = isResponding && delay != nil && !client.hasRecentOutage
-        var error = ZooKeeperError.timeout(
-            causedBy: .requestTimedOut, operation: "acquire", path: path,
+        var error = ZooKeeperError(
+            .requestTimedOut, operation: "acquire", path: path,
             detail: isBacklog
                 ? Self.backlogDetail
                 : explains ? client.explaining(Self.noResponse) + Self.outageRemedy : Self.silenceDetail)
-        if isBacklog { error.diagnosis = .backlog }
-        return error
+        (error.causeOfTimeout, error.diagnosis) = (.requestTimedOut, isBacklog ? .backlog : nil)
+        return consume error
     }
 
     /// Reads the record of a holder. Allows only half a second, because the caller's timeout has already expired.

@@ -102,10 +102,11 @@ public struct KeyedLock: Sendable {
     ) async throws -> sending R {
         var timeout = timeout
         while true {
+            let held = try await client.behavior.untyped {
+                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
+            }
             do {
-                return try await client.behavior.untyped {
-                    try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-                }.run(body, isolation: isolation)
+                return try await held.run(body, isolation: isolation)
             } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }

@@ -162,11 +162,11 @@ public struct DistributedLock: Sendable {
     ) async throws -> sending R {
         var timeout = timeout
         while true {
+            let held = try await client.behavior.untyped {
+                try await joinOrAcquire(timeout: timeout, file: file, line: line)
+            }
             do {
-                return try await client.behavior.untyped {
-                    try await joinOrAcquire(timeout: timeout, file: file, line: line)
-                }.run(
-                    body, isolation: isolation)
+                return try await held.run(body, isolation: isolation)
             } catch { try ReturnedGrant.shorten(&timeout, after: error) }
         }
     }

@@ -1,3 +1,4 @@
+import Synchronization
 import ZooKeeper
 import _ZooKeeperMutex
 
@@ -49,6 +50,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
     let injectedBugs = InjectedBugs.ofCurrentTask
     private let wait = Locked(WaitState<Outcome>())
     private let state: Locked<State>
+    /// Saves most calls the mutex when they read ``firstAttempt``.
+    private let hasFirstAttempt: Atomic<Bool> = Atomic(false)
 
     /// - Parameter previous: The call's first attempt, if this is the second.
     init(
@@ -67,7 +70,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
     var client: ZooKeeperClient { lockQueue.client }
     var reservation: Reservation? { state.withLock { $0.reservation } }
     var crowdedSince: Uptime? { state.withLock { $0.crowdedSince } }
-    var firstAttempt: AdmissionDemand.Timeout? { state.withLock { $0.deadline.firstAttempt } }
+    var firstAttempt: AdmissionDemand.Timeout? {
+        hasFirstAttempt.load(ordering: .acquiring) ? state.withLock { $0.deadline.firstAttempt } : nil
+    }
 
     func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
 
@@ -122,6 +127,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
             if exchange(&state.mayMakeTwoAttempts, with: false),
                 let first = lockQueue.firstAttempt(in: queues, timeout: plan.timeout, services)
             {
+                hasFirstAttempt.store(true, ordering: .releasing)
                 (state.deadline.firstAttempt, demand.timeout, demand.avoidsLongQueue) = (
                     first, first, lockQueue.policy.claim != .read
                 )

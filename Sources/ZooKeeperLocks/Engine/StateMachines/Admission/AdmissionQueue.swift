@@ -83,18 +83,27 @@ struct AdmissionQueue<Waiter> {
         _ demand: consuming AdmissionDemand, for waiter: Waiter, mayOvertake: Bool = true,
         _ conditions: AdmissionConditions
     ) -> (ticket: Ticket, verdict: Verdict) {
-        var call = Call(demand: consume demand, since: conditions.now)
-        call.contendersAhead = contenders(aheadOf: call)
-        if mayOvertake, queuedCount == 0, isOpen(conditions), obstacle(for: call, conditions) == nil {
-            count(&call, as: .entering, conditions)
-            return (calls.insert(call), .admitted)
+        guard mayOvertake, queuedCount == 0, isOpen(conditions) else {
+            return (enqueue(Call(demand: consume demand, waiter: waiter, since: conditions.now)), .queued)
         }
+        var call = Call(demand: consume demand, since: conditions.now)
+        guard obstacle(for: call, conditions) == nil else {
+            call.waiter = waiter
+            return (enqueue(call), .queued)
+        }
+        call.contendersAhead = contenders(aheadOf: call)
+        count(&call, as: .entering, conditions)
+        return (calls.insert(call), .admitted)
+    }
+
+    private mutating func enqueue(_ call: consuming Call) -> Ticket {
         (lastNumber, queuedCount) = (lastNumber + 1, queuedCount + 1)
-        (call.waiter, call.arrival) = (waiter, lastNumber + (call.demand.goesFirst ? .min : 0))
+        call.contendersAhead = contenders(aheadOf: call)
+        call.arrival = lastNumber + (call.demand.goesFirst ? .min : 0)
         let (arrival, group, parent) = (call.arrival, call.group, call.parentLine)
-        let ticket = calls.insert(call)
+        let ticket = calls.insert(consume call)
         lines.addCandidate(Place(arrival: arrival, moves: 0, group: group, ticket: ticket), parent: parent)
-        return (ticket, .queued)
+        return ticket
     }
 
     /// Decides on one queued call, which may only have moved. Returns `nil` if no call can proceed.
