@@ -171,7 +171,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func closeNeedsTheServicesLoginAndLeavesTheFileWithoutIt() async throws {
+    @Test(.disabled(if: SelectedTransport.isThreaded, "SASL needs the single-threaded C client"))
+    func closeNeedsTheServicesLoginAndLeavesTheFileWithoutIt() async throws {
         try await with(Secure.server(tls: nil, sasl: .digestMD5(users: Secure.users))) { scene in
             try await scene.abandonSession()
             #expect(try await Zklock(scene.configuration).run(["close-session", scene.file]).status == 125)
