@@ -19,6 +19,10 @@ extension Lease {
         // The application's work has ended, so it is not at fault if the write outlasts the lease.
         _ = currentLoss(.ended)
         let outcome = Promise<Result<Value, LockError>?>()
+        // An expiry ends the write immediately, and must not overtake a success that is on its way to the caller.
+        let stopWaiting: @Sendable () -> Void = { [self] in
+            if currentLoss() != .sessionExpired { outcome.resolve(nil) }
+        }
         let defersRelease = deferRelease()
         contender.beginRecording()
         Task.detached { [self] in
@@ -26,7 +30,7 @@ extension Lease {
                 try await Task.sleep(for: limit ?? .zero)
                 if andWhileHeld { for await _ in self.events {} }
                 try Task.checkCancellation()
-                outcome.resolve(nil)
+                stopWaiting()
             }
             if case .failure(let error) = result, error.category != .lost || outcome.current != nil {
                 client.reportLimited(
@@ -39,7 +43,7 @@ extension Lease {
         }
         let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: self)?.observe { outcome.resolve(nil) }
         defer { enclosingLoss?.end() }
-        if limit == nil, await outcome.valueUnlessCancelled() == nil { outcome.resolve(nil) }
+        if limit == nil, await outcome.valueUnlessCancelled() == nil { stopWaiting() }
         return await outcome.value()
     }
 
