@@ -18,4 +18,13 @@ import ZooKeeperLocks
         #expect(configuration.requestTimeout == .seconds(3))
         #expect(configuration.sessionTimeout == .seconds(12))
     }
+
+    @Test func metricsNameIsAcceptedAloneOrWithOtherArguments() {
+        let lock = DistributedLock.Options(maximumHold: .seconds(60), metricsName: "orders")
+        #expect(lock.metricsName == "orders" && lock.maximumHold == .seconds(60))
+        let once = RunOnce.Options(failure: .share, metricsName: "prices")
+        #expect(once.metricsName == "prices" && once.failure == .share)
+        let claim = BatchClaim.Options(metricsName: "rows")
+        #expect(claim.metricsName == "rows" && claim.acl == [.open])
+    }
 }

@@ -61,6 +61,18 @@ public struct BatchClaim: Sendable {
             self.acl = acl
             self.maximumHold = maximumHold
         }
+
+        /// Creates options with a ``metricsName``. Each omitted argument has the default value of its property.
+        public init(
+            label: String? = nil,
+            payload: [UInt8]? = nil,
+            acl: [ACL] = Self().acl,
+            maximumHold: Duration? = nil,
+            metricsName: String?
+        ) {
+            self.init(label: label, payload: payload, acl: acl, maximumHold: maximumHold)
+            self.metricsName = metricsName
+        }
     }
 
     /// The path under which the claims are stored.

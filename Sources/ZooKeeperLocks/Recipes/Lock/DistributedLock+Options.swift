@@ -105,6 +105,26 @@ extension DistributedLock {
             self.release = release
             self.fairness = fairness
         }
+
+        /// Creates options with a ``metricsName``. Each omitted argument has the default value of its property.
+        public init(
+            label: String? = nil,
+            payload: [UInt8]? = nil,
+            acl: [ACL] = Self().acl,
+            waitsForConfirmedLease: Bool = Self().waitsForConfirmedLease,
+            maximumHold: Duration? = nil,
+            isReentrant: Bool = Self().isReentrant,
+            naming: ContenderNaming = Self().naming,
+            release: Release = Self().release,
+            fairness: Fairness = Self().fairness,
+            metricsName: String?
+        ) {
+            self.init(
+                label: label, payload: payload, acl: acl, waitsForConfirmedLease: waitsForConfirmedLease,
+                maximumHold: maximumHold, isReentrant: isReentrant, naming: naming, release: release, fairness: fairness
+            )
+            self.metricsName = metricsName
+        }
     }
 
     /// Whether ``Lease/release()``, and therefore the end of a `withLock` call, waits until the server has deleted the

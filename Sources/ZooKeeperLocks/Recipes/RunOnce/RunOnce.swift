@@ -67,6 +67,22 @@ public struct RunOnce: Sendable {
             self.waitsForConfirmedLease = waitsForConfirmedLease
             self.maximumHold = maximumHold
         }
+
+        /// Creates options with a ``metricsName``. Each omitted argument has the default value of its property.
+        public init(
+            label: String? = nil,
+            acl: [ACL] = Self().acl,
+            timeToLive: Duration? = nil,
+            failure: Failure = Self().failure,
+            waitsForConfirmedLease: Bool = Self().waitsForConfirmedLease,
+            maximumHold: Duration? = nil,
+            metricsName: String?
+        ) {
+            self.init(
+                label: label, acl: acl, timeToLive: timeToLive, failure: failure,
+                waitsForConfirmedLease: waitsForConfirmedLease, maximumHold: maximumHold)
+            self.metricsName = metricsName
+        }
     }
 
     /// What waiters receive when a computation throws an error.
@@ -145,8 +161,9 @@ public struct RunOnce: Sendable {
     /// - Throws: Any error thrown by this call's `compute`, ``RunOnceError/failed(_:description:by:)`` if another
     ///   computation failed and shared its failure, or ``RunOnceError/tooLarge(_:length:limit:)`` if the result exceeds
     ///   the size limit. Like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, it can also throw
-    ///   ``LockError/timedOut(_:ahead:holder:)``, a cancellation error, ``LockError/lost(_:_:token:)`` or
-    ///   ``LockError/session(_:)``. A waiter that throws leaves no znode in the queue.
+    ///   ``LockError/timedOut(_:ahead:holder:)``, `CancellationError`, ``LockError/lost(_:_:token:)`` or
+    ///   ``LockError/session(_:)``. A waiter that throws leaves no znode in the queue. For the errors of `.v1`, see
+    ///   <doc:EarlierVersions#Behaviour-version-1>.
     public func value(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
