@@ -31,8 +31,10 @@ extension QueueDriver {
         }
     }
 
-    /// Continues even if the contender ends. Each write is separate, because one waiter that has just timed out would
-    /// fail a whole transaction.
+    /// Touches the znodes of other sessions' waiters in `names`, which fires the watches on those znodes.
+    ///
+    /// The requests continue even if this contender leaves the queue. They are not combined in a transaction, which
+    /// would fail entirely if one of the waiters had just timed out and deleted its znode.
     func touchFollowers(_ names: [String], _ entry: Entry) {
         guard !entry.services.deniedTouches.withLock({ $0.contains(lockQueue.pathHash, at: .now) }) else { return }
         let recordDenial: @Sendable (RequestResult) -> Void = { [lockQueue] result in

@@ -76,9 +76,10 @@ public struct DistributedLock: Sendable {
     ///   - line: The caller's line, which is logged with `file`.
     /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` if the lock stays busy, ``LockError/cancelled(_:)`` if the
     ///   calling task is cancelled, ``LockError/wouldDeadlock(_:_:)`` if there is no timeout and the caller is inside a
-    ///   body that holds the lock, or ``LockError/session(_:)`` if ZooKeeper rejects a request, for example because a
-    ///   permission is missing. The contender's znode is deleted before the error is thrown. If the connection is lost
-    ///   or the server takes more than a second, the deletion continues in the background instead.
+    ///   body that holds the lock, or ``LockError/session(_:)`` for other failures. Its `category`
+    ///   distinguishes an outage, an overloaded client, a shutdown and a rejected request; see <doc:Errors>, and for
+    ///   `.v1` <doc:EarlierVersions#Behaviour-version-1>. The contender's znode is deleted before the error is thrown.
+    ///   If the connection is lost or the server takes more than a second, the deletion continues in the background.
     public func acquire(
         timeout: Duration? = nil,
         onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
@@ -144,7 +145,7 @@ public struct DistributedLock: Sendable {
     ///
     /// - Parameters:
     ///   - timeout: The maximum time to wait for the lock, or `nil` for no limit. It does not limit how long the body
-    ///     runs.
+    ///     runs. In a crowded queue, the body can start up to 0.5 s after the timeout.
     ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.
     ///   - file: The caller's file, which is logged if the lease is dropped without being released.
     ///   - line: The caller's line, which is logged with `file`.

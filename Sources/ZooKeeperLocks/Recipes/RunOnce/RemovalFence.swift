@@ -2,7 +2,8 @@ import ZooKeeper
 
 /// Lets only one removal at a time delete results under a parent.
 ///
-/// A recreated result has the same version as the removed one, so a second removal could mistake it for that. A lock
+/// A znode's version restarts when it is recreated. If two removals both read an old result, and a caller stored a new
+/// one after the first delete, the second delete could pass its version check and remove the new result. A lock
 /// prevents this. In a full quota, where no znode can be created, a removal instead raises the parent's version and then
 /// checks that the lock is free. Its deletes fail once another removal has raised that version again. A removal with the
 /// lock does so only if it may write the parent and finds no data there, so that it never disturbs an application.

@@ -18,7 +18,8 @@ enum QueueAccess {
     // MARK: Entering
 
     enum Entry: Hashable, Sendable {
-        /// No listing follows, so a write to a single queue can wait for a group.
+        /// The contender expects an empty queue, so it sends no listing that would have to follow its create. If it
+        /// enters only one queue, the create can therefore wait to share a transaction with the session's other writes.
         ///
         /// With `createsPath`, its transaction also creates the queue's path, so success shows that it is first.
         case grouped(createsPath: Bool)
