@@ -214,3 +214,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} unanswered requests"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-servers-are-slow
+
+      # ZooKeeper has no metric for the size of its logs, so this rule uses node_exporter. The trend spans several
+      # hourly purges, and the limit on free space keeps a burst on a nearly empty disk from firing it.
+      - alert: ZooKeeperDiskFillingUp
+        expr: |
+          node_filesystem_avail_bytes{job="zookeeper-hosts",fstype!="tmpfs"} / node_filesystem_size_bytes < 0.5
+          and predict_linear(node_filesystem_avail_bytes{job="zookeeper-hosts"}[6h], 86400) < 0
+          or node_filesystem_avail_bytes{job="zookeeper-hosts",fstype!="tmpfs"} / node_filesystem_size_bytes < 0.05
+          unless node_filesystem_readonly == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} is filling up, with {{ $value | humanizePercentage }} free"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/CapacityPlanning.md#disk-space

@@ -22,3 +22,9 @@ scrape_configs:
       - {source_labels: [__name__], target_label: __name__, regex: "zk_sum_([a-z].*)", replacement: "${1}_sum"}
       - {source_labels: [__name__], target_label: __name__, regex: "zk_cnt_([a-z].*)", replacement: "${1}_count"}
       - {source_labels: [__name__], target_label: __name__, regex: "zk_([a-z].*)", replacement: "${1}"}
+
+  # For ZooKeeperDiskFillingUp, list the node_exporter of each member's machine, such as zk1:9100.
+  - job_name: zookeeper-hosts
+    static_configs:
+      - targets: []
+        labels: {ensemble: main}

@@ -275,3 +275,25 @@ tests:
           - {labels: '{alertname="ElectionWithoutLeader",ensemble="west"}', value: 1}
           - {labels: '{alertname="ScheduledJobFailed",ensemble="west"}', value: 1}
           - {labels: '{alertname="ZooKeeperQuorumLost",ensemble="west"}', value: 1}
+
+  - name: a growing log and a full disk fire, but a purged log does not
+    interval: 5m
+    input_series:
+      - {series: 'node_filesystem_avail_bytes{job="zookeeper-hosts",instance="growing"}', values: '450-3x72'}
+      - {series: 'node_filesystem_size_bytes{job="zookeeper-hosts",instance="growing"}', values: '1000x72'}
+      - {series: 'node_filesystem_avail_bytes{job="zookeeper-hosts",instance="full"}', values: '0x72'}
+      - {series: 'node_filesystem_size_bytes{job="zookeeper-hosts",instance="full"}', values: '1000x72'}
+      - series: 'node_filesystem_avail_bytes{job="zookeeper-hosts",instance="purged"}'
+        values: '450-3x11 450-3x11 450-3x11 450-3x11 450-3x11 450-3x11'
+      - {series: 'node_filesystem_size_bytes{job="zookeeper-hosts",instance="purged"}', values: '1000x72'}
+      - {series: 'node_filesystem_avail_bytes{job="zookeeper-hosts",instance="roomy"}', values: '990-5x72'}
+      - {series: 'node_filesystem_size_bytes{job="zookeeper-hosts",instance="roomy"}', values: '1000x72'}
+      - {series: 'node_filesystem_avail_bytes{job="zookeeper-hosts",instance="read-only"}', values: '0x72'}
+      - {series: 'node_filesystem_size_bytes{job="zookeeper-hosts",instance="read-only"}', values: '1000x72'}
+      - {series: 'node_filesystem_readonly{job="zookeeper-hosts",instance="read-only"}', values: '1x72'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5h55m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperDiskFillingUp",instance="growing"}', value: 1}
+          - {labels: '{alertname="ZooKeeperDiskFillingUp",instance="full"}', value: 1}
