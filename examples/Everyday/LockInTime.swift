@@ -6,8 +6,8 @@ func sell(
     _ article: String, within timeout: Duration, _ client: ZooKeeperClient,
     by sale: (FencingToken) async throws -> Int
 ) async throws -> String {
-    let lock = try client.lock("/shop/\(article)")
-    let left = try await lock.withLockIfAvailable(timeout: timeout) { lease in
+    let articles = try client.keyedLock("/shop/articles")
+    let left = try await articles.withLockIfAvailable(article, timeout: timeout) { lease in
         try await sale(lease.fencingToken)
     }
     guard let left else { return "please come again later" }

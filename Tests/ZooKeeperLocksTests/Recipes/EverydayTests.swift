@@ -1,3 +1,4 @@
+import Foundation
 import TestSupport
 import Testing
 import ZooKeeper
@@ -54,10 +55,54 @@ import ZooKeeperTestKit
     @Test func saleSucceedsOnlyIfLockIsAcquiredInTime() async throws {
         try await ensemble.with { client in
             #expect(try await sell("cup", within: .seconds(60), client) { _ in 7 } == "sold, 7 left")
-            let lease = try await client.lock("/shop/cup").acquire()
+            let lease = try await client.keyedLock("/shop/articles").acquire("cup")
             #expect(try await sell("cup", within: .milliseconds(20), client) { _ in 6 } == "please come again later")
             await lease.release()
         }
+    }
+
+    @Test func shipmentLocksOnlyItsOwnOrder() async throws {
+        let available = Recorder<String>()
+        try await ensemble.with { client in
+            try await ensemble.with { other in
+                let orders = try other.keyedLock("/shop/orders")
+                try await ship("17", client) { _ in
+                    for order in ["17", "18"] {
+                        _ = try await orders.withLockIfAvailable(order) { _ in available.append(order) }
+                    }
+                }
+            }
+        }
+        #expect(available.all == ["18"])
+    }
+
+    @Test func twoInstancesExportOnceEachNight() async throws {
+        let clock = ManualJobClock(now: Date(timeIntervalSince1970: 0))
+        let hours = Recorder<Int>()
+        let clients = [try await ensemble.connect(), try await ensemble.connect()]
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            for client in clients {
+                group.addTask {
+                    try await exportNightly(client, clock: clock) { hours.append(Int($0.timeIntervalSince1970) / 3600) }
+                }
+            }
+            try await clock.advance(to: Date(timeIntervalSince1970: 2 * 86_400), instances: 2)
+            group.cancelAll()
+        }
+        #expect(hours.all == [2, 26])
+        for client in clients { await client.close() }
+    }
+
+    @Test func importSkipsRowsThatAnotherWorkerHolds() async throws {
+        let imported = Recorder<String>()
+        try await ensemble.with { client in
+            try await ensemble.with { other in
+                let held = try await other.batchClaim("/jobs/rows").claim(["b"], upTo: 1)
+                try await importBatch(of: ["a", "b", "c"], client) { row, _ in imported.append(row) }
+                await held.release()
+            }
+        }
+        #expect(imported.all.sorted() == ["a", "c"])
     }
 
     @Test func cleanupIsSkippedWhileAnotherIsRunning() async throws {

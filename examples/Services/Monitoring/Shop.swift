@@ -18,10 +18,8 @@ final class Shop: Sendable {
     private let isReportBroken = Atomic(false)
 
     init(_ client: ZooKeeperClient) throws {
-        var options = KeyedLock.Options(label: "shop")
-        options.metricsName = "orders"
         self.client = client
-        orders = try client.keyedLock("/shop/orders", options: options)
+        orders = try client.keyedLock("/shop/orders", options: .init(label: "shop", metricsName: "orders"))
     }
 
     /// The services to run alongside the HTTP server, starting with the client that the others depend on.
