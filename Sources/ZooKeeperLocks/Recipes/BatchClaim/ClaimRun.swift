@@ -21,6 +21,8 @@ final class ClaimRun: RequestOwner {
         var isFinished = false
         /// Set once the run has failed and only waits for its cleanup.
         var failure: RequestFailure?
+        /// The batch, until the calling task takes it.
+        var batch: ClaimedBatch?
     }
 
     private let recipe: BatchClaim
@@ -35,7 +37,7 @@ final class ClaimRun: RequestOwner {
     /// The names that replace `marker` for the items whose earlier claim was abandoned.
     private let newMarkers = Locked<[Int: String]>([:])
     private let core: Locked<Core>
-    private let outcome = PlainWait<Outcome>()
+    private let ending = Promise<Void>()
     private let label: String?
     private let origin: (file: String, line: Int)
 
@@ -58,13 +60,17 @@ final class ClaimRun: RequestOwner {
 
     func run() async -> Outcome {
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [self] in
-            if let failure = core.withLock(\.failure) { outcome.finish(.failure(failure)) }
+            if core.withLock(\.failure) != nil { ending.resolve(()) }
         }
         defer { enclosingLoss?.end() }
         return await withTaskCancellationHandler {
             // This does nothing if the task has already been cancelled.
             advance()
-            return await outcome.outcome()
+            await ending.value()
+            return core.withLock { core in
+                core.batch.take().map(Outcome.success)
+                    ?? .failure(core.failure ?? RequestFailure(.internalInconsistency))
+            }
         } onCancel: {
             end(RequestFailure(.cancelled))
             enclosingLoss?.notifyAgain()
@@ -89,14 +95,18 @@ final class ClaimRun: RequestOwner {
             case .claim(let index): send(.first, index)
             case .list: list(ItemName.Form.allCases.filter { form in items.contains { $0.form == form } })
             case nil:
-                if let obtained { outcome.finish(.success(batch(of: obtained))) }
+                if let obtained {
+                    storeBatch(of: obtained)
+                    ending.resolve(())
+                }
                 return
             }
         }
     }
 
-    /// Builds the batch here instead of in the calling task, which may hang.
-    private func batch(of obtained: [Obtained]) -> ClaimedBatch {
+    /// Builds the batch here instead of in the calling task, which may hang. This thread must drop its reference before
+    /// that task resumes, so that a batch which the task drops is released before the task's next request.
+    @inline(never) private func storeBatch(of obtained: [Obtained]) {
         let claimed = obtained.sorted { $0.index < $1.index }.map {
             ClaimedBatch.Claimed(
                 ClaimedItem(
@@ -105,7 +115,7 @@ final class ClaimRun: RequestOwner {
         }
         let batch = ClaimedBatch(recipe, claimed, session, label: label, file: origin.file, line: origin.line)
         batch.awaitCollection()
-        return batch
+        core.withLock { $0.batch = batch }
     }
 
     /// Adds the claimed items of each form to `held`, and then continues the round.
@@ -266,7 +276,7 @@ final class ClaimRun: RequestOwner {
             return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt, zxid: $0.zxid) }
         }
         guard let removals else { return }
-        let fail: @Sendable () -> Void = { [outcome] in outcome.finish(.failure(failure)) }
+        let fail: @Sendable () -> Void = { [ending] in ending.resolve(()) }
         TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout, fail)
         ClaimRemoval.start(removals) { [self] in
             // Wait twice: first for the claims in flight, and then for the releases that their responses trigger.
