@@ -32,10 +32,22 @@ import Testing
 
     @Test func sampleConfigurationGetsSettingsThatKeepItsOtherLimits() {
         let texts = findings(member(tick: 0.5, syncLimit: 3), member(tick: 2, syncLimit: 5))
-        #expect(texts[0].hasPrefix("ok") && texts[1].hasPrefix("hmm") && !texts[1].contains("--session-timeout"))
+        #expect(texts[0].hasPrefix("ok") && texts[1].hasPrefix("hmm") && !texts[1].contains("; also"))
         #expect(
             texts[1].contains(
                 "set tickTime=500, syncLimit=3, initLimit=40, minSessionTimeout=4000, maxSessionTimeout=40000 on"))
+    }
+
+    @Test func sampleConfigurationGetsClientSettingsFirst() {
+        var server = member(tick: 2, syncLimit: 5)
+        let settings = "use --session-timeout 30s --tick-time 2000ms"
+        #expect(findings(server)[1].contains("→ without changing the servers, \(settings)"))
+        #expect(findings(server)[1].contains("keeps its locks for 30s"))
+        #expect(findings(server, timeout: 30, tick: 2).allSatisfy { $0.hasPrefix("ok") })
+        server.timeouts = .seconds(4) ... .seconds(15)
+        #expect(findings(server)[1].contains("→ no session timeout that these servers grant"))
+        let withoutConf = ServerTiming(name: "zk1:2181", timeouts: .seconds(4) ... .seconds(40))
+        #expect(findings(withoutConf)[1].contains("syncLimit=5, \(settings)"))
     }
 
     @Test func longSyncLimitPassesOnlyIfTheHoldersKnowTheTick() {

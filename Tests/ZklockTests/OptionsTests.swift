@@ -26,6 +26,13 @@ import ZooKeeper
         #expect(plan.warning(granted: .seconds(8)) == nil)
     }
 
+    @Test func runWarnsOnlyAboutAGreatlyLoweredTimeout() throws {
+        let command = try #require(Zklock.parseAsRoot(["run", "/x", "--", "ls"]) as? RunCommand)
+        let plan = try command.options.plan(command.connection)
+        #expect(plan.warning(granted: .milliseconds(120))?.contains("from 15000 ms to 120 ms") == true)
+        #expect(plan.warning(granted: .seconds(10)) == nil)
+    }
+
     private static let invalidArguments: [([String], String)] = [
         (["run", "/x"], "command"), (["run", "/x", "--"], "command"),
         (["run", "x", "--", "ls"], "'x' is not a valid"),

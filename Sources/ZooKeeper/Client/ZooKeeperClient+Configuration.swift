@@ -188,6 +188,15 @@ extension ZooKeeperClient {
             }
         }
 
+        /// Describes a negotiated session timeout that is shorter than the requested one.
+        package func note(onLoweredTimeout agreed: Duration) -> String? {
+            // Timeouts are negotiated in whole milliseconds.
+            guard agreed.milliseconds < sessionTimeout.milliseconds else { return nil }
+            return
+                "the servers lowered the session timeout from \(sessionTimeout.milliseconds) ms to \(agreed.milliseconds) ms, "
+                + "so shorter delays can cost a lock: check their maxSessionTimeout, which is in milliseconds"
+        }
+
         /// Returns a warning if the negotiated session timeout may be shorter than four ticks.
         func warning(forNegotiatedTimeout agreed: Duration) -> String? {
             let risk = "Leases need four ticks; with fewer, two clients can hold a lock at the same time."

@@ -7,7 +7,7 @@ extension ZooKeeperClient {
     /// can respond to reads without a quorum. This method instead sends a transaction that a quorum
     /// must commit. The transaction only checks that the root or chroot exists, so it changes no znode and needs no
     /// permission. If the client is disconnected, the call waits for it to reconnect. After a long pause of the servers, it
-    /// also waits until the session's lease is long enough to grant a lock.
+    /// also waits until the session's lease is long enough to grant a lock. A throttled request is retried until the timeout.
     ///
     /// - Parameter timeout: The maximum time to wait, which must be positive. The call never waits longer than
     ///   ``Configuration/requestTimeout``.
@@ -51,14 +51,16 @@ extension Session {
     {
         // The first commit may have been in flight during a pause, so repeat it immediately.
         var pause = Duration.zero
+        var throttling: RequestFailure?
         while true {
             reconnectIfLeaseIsStuck()
             let result = await perform(.commit([.check(.root, version: nil)]), deadline: deadline).map { _ in }
             switch result {
-            case .success where !leaseValidity.isValid(at: .now): break
+            case .success where !leaseValidity.isValid(at: .now): throttling = nil
             // A denied check never extends the lease, but the write of a lock call would.
             case .failure(let failure) where failure.code == .notAuthorized && core.withLock({ $0.lease.isStuck }):
                 break
+            case .failure(let failure) where failure.code == .throttled: throttling = failure
             // The last attempt may have had too little time for a round trip.
             case .failure(let failure)
             where failure.code == .requestTimedOut && pause > .zero && !silenceClock.showsOutage(at: .now):
@@ -66,7 +68,7 @@ extension Session {
             case .success, .failure: return result
             }
             guard .now + pause < deadline else {
-                return .failure(RequestFailure(.requestTimedOut, detail: Self.shortLeaseDetail))
+                return .failure(throttling ?? RequestFailure(.requestTimedOut, detail: Self.shortLeaseDetail))
             }
             // After a cancellation, the next request fails.
             try? await Task.sleep(for: exchange(&pause, with: .milliseconds(250)))

@@ -19,7 +19,8 @@ struct DoctorCommand: AsyncParsableCommand {
             unknown. A --tick-time below the servers' tick is an error too.
 
             It also estimates whether a holder would keep its lock if its server stalled or the leader went silent, \
-            from the servers' syncLimit and the time that it takes to open a session.
+            from the servers' syncLimit and the time that it takes to open a session. If client settings are enough, it \
+            prints those first.
 
             It searches up to \(DeadlockCheck.maximumZnodes) znodes under the path, or under / if no path is given, and \
             warns about each deadlock, and each path that has used half of its sequence numbers. `zklock deadlocks` has \

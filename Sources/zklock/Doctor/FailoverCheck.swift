@@ -51,6 +51,8 @@ struct FailoverCheck {
     private static let recommendedSyncTimeout = recommendedTick * 3
     /// The limit of the profile for network disks, whose clients must know the tick.
     private static let tolerantSyncTimeout = recommendedTick * 8
+    /// The value in ZooKeeper's sample configuration.
+    private static let usualSyncLimit: Int = 5
     private static let procedure = "\"Change the tick and syncLimit\" in zk-config/ensemble/RUNBOOK.md"
 
     private var syncTimeout: Duration? { servers.compactMap(\.syncTimeout).max() }
@@ -93,9 +95,15 @@ struct FailoverCheck {
 
     private func silentLeader(_ members: [ServerTiming]) -> Finding {
         guard members.allSatisfy({ $0.syncTimeout != nil }), let wait = syncTimeout else {
+            let guess = TimeoutCheck(servers: servers).tick.flatMap { tick in
+                clientAdvice(afterSyncTimeout: tick * Self.usualSyncLimit).map {
+                    "if the servers have tickTime=\(TimeoutCheck.setting(tick)) and the usual syncLimit=\(Self.usualSyncLimit), \($0). To be sure, "
+                }
+            }
             return .warning(
                 "cannot check whether a holder survives a silent leader, because syncLimit is unknown",
-                "\(TimeoutCheck.allowConf). ZooKeeper's sample configuration is too slow: see \(Self.procedure)")
+                (guess ?? "")
+                    + "\(TimeoutCheck.allowConf). ZooKeeper's sample configuration is too slow: see \(Self.procedure)")
         }
         var reason = "the followers replace it after \(wait.brief)"
         if snapshot > .milliseconds(100) {
@@ -108,24 +116,38 @@ struct FailoverCheck {
                 "raise syncLimit until it lasts \(Self.recommendedSyncTimeout.brief)")
         }
         var advice: [String] = []
+        var alternative = ""
         if wait > acceptedSyncTimeout, let slowest = members.first(where: { $0.syncTimeout == wait }) {
+            alternative =
+                clientAdvice(afterSyncTimeout: wait).map { "without changing the servers, \($0); or " }
+                ?? "no session timeout that these servers grant is long enough, so "
             advice.append("set \(Self.settings(for: slowest)) on all members, in the steps of \(Self.procedure)")
         }
         if losers(afterSyncTimeout: min(wait, acceptedSyncTimeout)) != nil { advice.append(timeoutAdvice) }
         return .warning(
             "\(names) can lose a lock if the leader goes silent: \(reason), and opening a session takes "
-                + handshake.brief, (tickAdvice.map { "\($0); or " } ?? "") + advice.joined(separator: "; also "))
+                + handshake.brief, alternative + advice.joined(separator: "; also "))
     }
 
-    /// The advice for clients that do not know the tick, if the servers have the profile for network disks.
-    private var tickAdvice: String? {
-        guard configuredTick == nil, let wait = syncTimeout, wait > Self.recommendedSyncTimeout,
-            wait <= Self.tolerantSyncTimeout, let tick = TimeoutCheck(servers: servers).tick
-        else { return nil }
+    /// Returns the client settings that outlast a silent leader, with their price, unless the servers' limit rules them out.
+    private func clientAdvice(afterSyncTimeout wait: Duration) -> String? {
+        guard let tick = TimeoutCheck(servers: servers).tick else { return nil }
         var informed = self
         informed.configuredTick = tick
-        let isEnough = informed.losers(afterSyncTimeout: wait) == nil
-        return TimeoutCheck.advice(toUseTick: tick) + (isEnough ? "" : ", then run doctor again")
+        let stall = "a silent leader still stops all grants for more than \(wait.brief)"
+        if informed.losers(afterSyncTimeout: wait) == nil {
+            return configuredTick == tick
+                ? "these client settings are enough" : "\(TimeoutCheck.advice(toUseTick: tick)) (\(stall))"
+        }
+        let limit = servers.compactMap(\.timeouts?.upperBound).reduce(ConnectionOptions.sessionTimeouts.upperBound, min)
+        guard let shortest = informed.shortestTimeout(afterSyncTimeout: wait).map({ max($0, tick * 4) }),
+            shortest <= limit
+        else { return nil }
+        // Keep the proportion of the profile for network disks, which leaves time for a slow election.
+        let timeout = TimeoutCheck.argument(max(shortest, min(wait * 3, .seconds(limit.components.seconds))))
+        return
+            "use --session-timeout \(timeout) --tick-time \(TimeoutCheck.setting(tick))ms, and the same sessionTimeout and "
+            + "tickTime in applications (a crashed client then keeps its locks for \(timeout), and \(stall))"
     }
 
     /// Returns the settings that shorten the wait for a silent leader, and keep the server's other limits.
@@ -161,20 +183,25 @@ struct FailoverCheck {
     /// One session timeout for both failures, assuming that the advice for the servers is followed too.
     private var timeoutAdvice: String {
         let wait = syncTimeout.map { min($0, acceptedSyncTimeout) }
+        let inApplications = holders.contains { $0.killAfter == nil && !survives($0, afterSyncTimeout: wait) }
+        return shortestTimeout(afterSyncTimeout: wait).map {
+            TimeoutCheck(servers: servers).advice(toUse: $0, inApplications: inApplications)
+        }
+            ?? "use servers that are closer to this machine"
+    }
+
+    private func shortestTimeout(afterSyncTimeout wait: Duration?) -> Duration? {
         // Recommend a margin, so that the next measurement does not lead to another warning.
         var slower = self
         (slower.handshake, slower.write) = (handshake * 1.2, write * 1.2)
         let longest = ConnectionOptions.sessionTimeouts.upperBound
-        let timeout = (1...longest.components.seconds).lazy.map { Duration.seconds($0) }.first { timeout in
+        return (1...longest.components.seconds).lazy.map { Duration.seconds($0) }.first { timeout in
             holders.allSatisfy { holder in
                 var holder = holder
                 holder.sessionTimeout = timeout
                 return slower.survives(holder, afterSyncTimeout: wait)
             }
         }
-        let inApplications = holders.contains { $0.killAfter == nil && !survives($0, afterSyncTimeout: wait) }
-        return timeout.map { TimeoutCheck(servers: servers).advice(toUse: $0, inApplications: inApplications) }
-            ?? "use servers that are closer to this machine"
     }
 }
 

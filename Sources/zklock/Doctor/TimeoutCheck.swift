@@ -35,8 +35,8 @@ struct TimeoutCheck {
                 .warning(
                     text,
                     "the library's default session timeout of \(Self.libraryDefault.brief) is less than 4 "
-                        + "ticks: lower tickTime on all members, or use at least \(Self.argument(tick * 4)) "
-                        + "in every client"))
+                        + "ticks: use at least \(Self.argument(tick * 4)) in every client, or lower tickTime on all members"
+                ))
         } else {
             findings.append(.ok(text))
         }
@@ -87,7 +87,9 @@ struct TimeoutCheck {
     ///
     /// - Parameter worstWrite: The duration of the slowest write that was measured.
     func finding(granted: Duration, requested: Duration, worstWrite: Duration) -> Finding {
-        let text = "session timeout \(granted.brief)" + (granted == requested ? "" : ", requested \(requested.brief)")
+        let text =
+            "session timeout \(granted.brief)" + (granted == requested ? "" : ", requested \(requested.brief)")
+            + (Self.setting(granted) < Self.setting(requested) ? " but lowered by the servers' maxSessionTimeout" : "")
         let needed = Self.recommended(worstWrite: worstWrite)
         let wanted = max(needed, (tick ?? .zero) * 4)
         if let tick, granted < tick * 4 {

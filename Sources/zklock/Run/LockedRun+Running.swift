@@ -164,8 +164,14 @@ extension LockedRun {
 
     private var lossText: String { explaining("lost the lock (\(loss.map { "\($0)" } ?? "the lease expired"))") }
 
-    /// Adds the reasons why the client cannot connect, such as an expired ticket, if any are known.
-    private func explaining(_ text: String) -> String { client?.explaining(text) ?? text }
+    /// Adds the reasons why the client cannot connect, such as an expired ticket, and a lowered session timeout that
+    /// has not been reported yet.
+    private func explaining(_ text: String) -> String {
+        guard let client else { return text }
+        let isRelevant = loss != .nodeDeleted && plan.warning(granted: client.sessionTimeout) == nil
+        let note = isRelevant ? plan.configuration.note(onLoweredTimeout: client.sessionTimeout) : nil
+        return client.explaining(text) + (note.map { " (\($0))" } ?? "")
+    }
 
     /// Schedules a fallback that kills all processes in case the guardian is stopped or starved of CPU and fails to do
     /// so in time. The guardian is then resumed so that it can report the outcome, and is killed only if it does not.

@@ -61,8 +61,16 @@ struct RunPlan: Sendable {
     /// Returns the error message for a command that cannot be run.
     func launchErrorMessage(_ fault: LaunchFailure) -> String { "cannot run \(program): \(fault.reason)" }
 
-    /// Returns a warning if the session timeout may be shorter than four ticks.
+    /// Returns a warning if the session timeout may be shorter than four ticks, or is far below the requested one.
     func warning(granted: Duration) -> String? {
+        // A small reduction is common, and cron would send an email for each run.
+        let isFarBelow = granted * 2 < configuration.sessionTimeout
+        let risk = tickWarning(granted: granted)
+        guard isFarBelow || risk != nil, let note = configuration.note(onLoweredTimeout: granted) else { return risk }
+        return note + (risk.map { "; \($0)" } ?? "")
+    }
+
+    private func tickWarning(granted: Duration) -> String? {
         if let tick = configuration.tickTime {
             guard granted < tick * 4 else { return nil }
             return "the session timeout of \(granted.brief) is less than 4 ticks of \(tick.brief), so two clients can "

@@ -203,6 +203,9 @@ final class SessionKeeper: Sendable {
                         "zookeeper.timeout.agreed": "\(session.timeout)",
                     ])
             }
+            if epoch == 1, let note = configuration.note(onLoweredTimeout: session.timeout) {
+                status.logger.report(session.timeout * 2 < configuration.sessionTimeout ? .warning : .notice, "\(note)")
+            }
             post(.connected(session), of: attempt)
             directory.readMembers(in: session)
         case .suspended: post(.disconnected(session, hadResponse: session.hasReceivedResponse), of: attempt)
