@@ -7,6 +7,9 @@ import _ZooKeeperToolArguments
 struct FiringText {
     let firing: Firing
 
+    private static let sharedPathAdvice: String =
+        "and a path records only one job; give each job its own path, and pass a common lock to --also if they must not overlap"
+
     private var start: String { firing.period.times.lowerBound.timestamp }
     private var end: String { firing.period.times.upperBound.timestamp }
     private var retryAdvice: String {
@@ -74,6 +77,9 @@ struct FiringText {
         case .schedulerZone(let name):
             "CRON_TZ is \(name), but the periods follow this machine's time zone, so runs can be skipped; pass the zone "
                 + "in which cron fires to --time-zone on all machines"
+        case .otherJob(let name, let owner) where name == firing.command?.job.name:
+            "\(owner) ran '\(name)' with other arguments, \(Self.sharedPathAdvice); if both are one job, give them the same --label"
+        case .otherJob(let name, let owner): "\(owner) ran another command, '\(name)', \(Self.sharedPathAdvice)"
         case .otherSchedule(let other, let time):
             "the job can run twice, because it last ran with another schedule or time zone: a period of '\(other)' "
                 + "starts at \(time.timestamp), unlike this machine's '\(firing.period.schedule)'; use the same "

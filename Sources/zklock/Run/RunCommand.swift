@@ -34,7 +34,8 @@ struct RunCommand: ParsableCommand {
             command fails, the next invocation runs it again. The command receives the start of the period in \
             ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock job` shows, stops and pauses the job. To repeat \
             a failed or stopped period by hand, name it with --period, which also overrides a pause. zklock prints \
-            nothing only if the period is complete, another process is running it, or the command succeeds.
+            nothing only if the period is complete, another process is running it, or the command succeeds. A path \
+            records one job, so give each job its own, and pass a common lock to --also if they must not overlap.
 
             Ctrl-C also stops the script that called zklock, unless the command handles the signal and exits normally.
 
@@ -268,6 +269,9 @@ struct RunCommand: ParsableCommand {
         plan.firing = schedule?.firing(
             at: try period?.time(in: schedule) ?? Int64(Date().timeIntervalSince1970 * 1000),
             requester: period.map { _ in Environment["SUDO_USER"] ?? ProcessInfo.processInfo.userName })
+        // The parsed options contain only the name of the command.
+        let command = Firing.Command(Array(ProcessArguments.text.drop { $0 != "--" }.dropFirst()), label: plan.label)
+        plan.firing?.command = command
         plan.skipExitCode = skipExitCode
         for path in also where !plan.paths.contains(path) { plan.otherPaths.append(path) }
         try options.execute(plan)

@@ -37,6 +37,16 @@ struct Zklock: Sendable {
             elapsed: .now - start)
     }
 
+    /// Runs a command line whose arguments contain no spaces, and checks its status and what it prints on either stream.
+    @discardableResult func check(
+        _ line: String, status: Int32 = 0, prints texts: String..., sourceLocation: SourceLocation = #_sourceLocation
+    ) async throws -> RunResult {
+        let ended = try await runRetryingConnection(line.split(separator: " ").map(String.init))
+        let missing = texts.filter { !(ended.output + ended.error).contains($0) }
+        #expect(ended.status == status && missing.isEmpty, "\(missing) in \(ended)", sourceLocation: sourceLocation)
+        return ended
+    }
+
     /// Runs zklock, retrying if it could not connect in time. `--try` allows only two seconds to connect, which may not
     /// be enough on a busy machine.
     func runRetryingConnection(_ arguments: [String]) async throws -> RunResult {
@@ -113,6 +123,13 @@ extension TerminationStatus {
         case .exited(let code): Int32(code)
         case .signaled(let signal): 128 + Int32(signal)
         }
+    }
+}
+
+/// Runs `body` with zklock and a client, which share an empty chroot.
+func withZklock(_ body: (Zklock, ZooKeeperClient) async throws -> Void) async throws {
+    try await SharedServer.withRoot { configuration in
+        try await ZooKeeperClient.with(configuration) { try await body(Zklock(configuration), $0) }
     }
 }
 

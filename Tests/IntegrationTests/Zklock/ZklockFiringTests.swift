@@ -60,6 +60,20 @@ import ZooKeeperLocks
         }
     }
 
+    @Test func secondJobAtOnePathIsReported() async throws {
+        try await SharedServer.withRoot { configuration in
+            let zklock = try Zklock(configuration)
+            func run(_ period: String, _ label: String, _ command: String...) async throws -> Zklock.RunResult {
+                try await zklock.run(["run", "--once-per", period, "--label", label, "/x", "--"] + command)
+            }
+            for host in ["north", "south"] { #expect(try await run("18000d", host, "echo", "backup").error == "") }
+            expectOneLine(try await run("18000d", "echo", "echo", "vacuum"), status: 0, "other arguments", "--also")
+            let longer = try await run("36500d", "north", "true")
+            expectOneLine(longer, status: 0, "another command, 'echo'", "its own path")
+            #expect(!longer.error.contains("twice"))
+        }
+    }
+
     @Test func signalBeforeTheCommandIsReported() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in

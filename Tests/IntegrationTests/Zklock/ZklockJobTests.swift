@@ -14,12 +14,6 @@ import ZooKeeperTestKit
     private static let once = ["run", "--once-per", "36500d"]
     private static let command = ["/x", "--", "echo", "ran"]
 
-    private func withZklock(_ body: (Zklock, ZooKeeperClient) async throws -> Void) async throws {
-        try await SharedServer.withRoot { configuration in
-            try await ZooKeeperClient.with(configuration) { try await body(Zklock(configuration), $0) }
-        }
-    }
-
     /// Starts an instance of a nightly job whose first `failures` runs fail, and lets it make its first attempt.
     private func startInstance(_ client: ZooKeeperClient, failures: Int) async throws -> Task<Void, any Error> {
         let (clock, runs) = (ManualJobClock(now: Date(timeIntervalSince1970: 7200)), Counter())

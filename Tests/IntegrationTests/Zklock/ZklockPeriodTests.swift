@@ -33,11 +33,12 @@ import ZooKeeper
     func conflictIsSilentOnlyWithoutARepeatedPeriod(holderRepeats: Bool, otherRepeats: Bool, status: Int) async throws {
         try await SharedServer.withRoot { configuration in
             let (zklock, period) = (try Zklock(configuration), ["--period", "2000-01-01T00:00:00Z"])
+            let command = ["/x", "--", "sh", "-c", "echo ready; exec sleep 600"]
             let holder = Self.once + (holderRepeats ? period : [])
             let other = Self.once + ["--try", "--conflict-exit-code", "0"] + (otherRepeats ? period : [])
-            _ = try await zklock.run(holder + ["/x", "--", "sh", "-c", "echo ready; exec sleep 600"]) { pid in
+            _ = try await zklock.run(holder + command) { pid in
                 defer { kill(pid, SIGTERM) }
-                let ended = try await zklock.runRetryingConnection(other + Self.command)
+                let ended = try await zklock.runRetryingConnection(other + command)
                 #expect(ended.status == status && ended.error.isEmpty == (status == 0), "\(ended)")
             }
         }

@@ -10,12 +10,6 @@ import ZooKeeperLocks
     private static let once = ["run", "--once-per", "36500d"]
     private static let hang = ["--", "sh", "-c", "echo ready; exec sleep 60"]
 
-    private func withZklock(_ body: (Zklock, ZooKeeperClient) async throws -> Void) async throws {
-        try await SharedServer.withRoot { configuration in
-            try await ZooKeeperClient.with(configuration) { try await body(Zklock(configuration), $0) }
-        }
-    }
-
     @Test func concurrentInvocationsRunTheCommandOnce() async throws {
         try await withZklock { zklock, client in
             // All invocations pass the check before the queue, so they have to check again under the lock.
@@ -33,7 +27,8 @@ import ZooKeeperLocks
             #expect(ended.output.split(separator: "\n").sorted() == ["0", "0", "0", "0", "ran 0"], "\(ended.error)")
 
             let holder = try await client.lock("/x").acquire()
-            let late = try await zklock.run(Self.once + ["--timeout", "10s", "/x", "--", "echo", "ran"])
+            let late = try await zklock.run(
+                Self.once + ["--timeout", "10s", "/x", "--", "sh", "-c", #"echo "ran $ZKLOCK_PERIOD_START""#])
             #expect(late.status == 0 && late.output == "" && late.error == "", "\(late.error)")
             let verbose = try await zklock.run(Self.once + ["-v", "/x", "--", "echo", "ran"])
             #expect(verbose.error.contains("the current period is complete"), "\(verbose.error)")

@@ -44,7 +44,7 @@ package struct Firing: Hashable, Sendable {
         case lockIsBusy
     }
 
-    /// A reason to suspect that the firing was meant for another period than its own.
+    /// A reason to suspect that the firing was meant for another period than its own, or for another path.
     package enum Doubt: Hashable, Sendable {
         /// The next period starts this soon, so the scheduler's clock may be ahead of this machine's.
         case early(by: Duration)
@@ -52,6 +52,8 @@ package struct Firing: Hashable, Sendable {
         case schedulerZone(String)
         /// The job last ran with a schedule that has other periods, one of which starts at `start`.
         case otherSchedule(String, start: Int64)
+        /// The firing is skipped because of the attempt of another command, which has this name.
+        case otherJob(String, Owner)
     }
 
     package struct Outcome: Hashable, Sendable {
@@ -60,6 +62,15 @@ package struct Firing: Hashable, Sendable {
 
         /// Whether there is nothing to report, unless the firing's own run fails.
         package var isSilent: Bool { [.run, .complete, .running].contains(verdict) && doubts.isEmpty }
+    }
+
+    package struct Command: Hashable, Sendable {
+        package let job: JobIdentity
+        var runner: Owner
+
+        package init(_ command: [String], label: String?) {
+            (job, runner) = (JobIdentity(command: command), .current(label: label))
+        }
     }
 
     /// Well below a minute, so that a scheduler which fires in every minute of a period never seems early.
@@ -74,13 +85,15 @@ package struct Firing: Hashable, Sendable {
     package var requester: String?
     /// The scheduler's time zone, if `period` would be another one there.
     package var schedulerZone: String?
+    package var command: Command?
 
     package init(_ period: ExternalPeriod) { (self.period, surroundings) = (period, period.times) }
 
     /// - Parameter state: `nil` if it could not be read.
     func outcome(in state: JobState?, lock: LockState) -> Outcome {
         let verdict = state.flatMap { self.verdict(in: $0, lock: lock) } ?? (lock == .unopposed ? .run : .lockIsBusy)
-        let doubts = [earliness, schedulerZone.map(Doubt.schedulerZone), state.flatMap(otherSchedule)]
+        let conflict = state.flatMap { otherJob(in: $0, causing: verdict) ?? otherSchedule(in: $0) }
+        let doubts = [earliness, schedulerZone.map(Doubt.schedulerZone), conflict]
         return Outcome(verdict: verdict, doubts: doubts.compactMap(\.self))
     }
 
@@ -105,6 +118,17 @@ package struct Firing: Hashable, Sendable {
         guard let record, record.scheduled >= times.upperBound else { return nil }
         let own = JobPeriod(start: times.lowerBound, end: times.upperBound)
         return .overtaken(by: record.scheduled, warning: record.warning(ifAheadOf: own))
+    }
+
+    private func otherJob(in state: JobState, causing verdict: Verdict) -> Doubt? {
+        let cause: JobRecord? =
+            switch verdict {
+            case .complete: state.attempts.last { $0.outcome == .succeeded && period.times.contains($0.scheduled) }
+            case .running, .blocked, .overtaken: state.attempts.last
+            case .run, .paused, .stopped, .lockIsBusy: nil
+            }
+        guard let command, let cause else { return nil }
+        return command.job.otherJob(in: cause, for: command.runner).map { .otherJob($0.name, cause.owner) }
     }
 
     private var earliness: Doubt? {

@@ -15,6 +15,8 @@ enum JobNotice: Equatable, Sendable {
     case recordIsAhead(String)
     case scheduleChanged(from: String)
     case schedulesDiffer(other: String)
+    /// Two jobs, which are identified by their source locations, use the same path.
+    case sharedPath(own: String, other: String)
 }
 
 /// Writes the log messages and metrics of one instance of a job.
@@ -43,6 +45,13 @@ struct JobReporter: Sendable {
         case .recordIsAhead(let warning): log(.warning, "\(warning)")
         case .scheduleChanged(let previous):
             log(.notice, "a job's schedule changes from '\(previous.sanitized)' to '\(job.schedule.summary)'")
+        case .sharedPath(let own, let other):
+            log(
+                .warning,
+                """
+                two scheduled jobs use the same path, so only one of them runs in each period: \(own) and \
+                \(other.sanitized); give each job its own path, and take a common lock in their bodies if they must not overlap
+                """)
         case .schedulesDiffer(let other):
             log(
                 .warning,

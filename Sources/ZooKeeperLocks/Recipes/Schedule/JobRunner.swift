@@ -22,12 +22,17 @@ struct JobRunner {
     private var clock: ClockMonitor
     private var policy: JobPolicy
     private var timetables: TimetablePolicy
+    private let identity: JobIdentity
+    /// The holder in the record that this instance last read, or `nil` before the first read.
+    private var seenHolder: String?
+    private var hasReportedOtherJob: Bool = false
 
     init(_ job: ScheduledJob, origin: (file: String, line: Int), outlivesSchedule: Bool) {
         (self.job, self.origin, self.outlivesSchedule) = (job, origin, outlivesSchedule)
         (reporter, clock) = (JobReporter(job), ClockMonitor(job.options.clock))
         policy = JobPolicy(job.schedule, options: job.options, startingAt: clock.read().now)
         timetables = TimetablePolicy(job.schedule)
+        identity = JobIdentity(file: origin.file)
     }
 
     private var store: JobStore { job.ledger.store }
@@ -36,6 +41,9 @@ struct JobRunner {
     mutating func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
         reporter.metrics.addInstance()
         defer { reporter.metrics.removeInstance(of: job.client) }
+        let (running, location) = (RunningJobs.of(job.client), "\(origin.file):\(origin.line)")
+        if let other = running.add(location, at: job.path) { reporter.report(.sharedPath(own: location, other: other)) }
+        defer { running.remove(location, at: job.path) }
         while !isStopping {
             do {
                 guard try await pass(isolation: isolation, body) else { return }
@@ -119,7 +127,17 @@ struct JobRunner {
         reporter.metrics.report(record, isPaused: control?.pause != nil)
         if let notice = timetables.compare(control?.timetable, record: record) { reporter.report(notice) }
         for notice in policy.takeNotices() { reporter.report(notice) }
+        reportOtherJob(in: record)
         return (decision, timetable, now)
+    }
+
+    /// Ignores the attempt that preceded this instance, because a deployment may have moved the job to another file.
+    private mutating func reportOtherJob(in record: JobRecord?) {
+        guard let seen = exchange(&seenHolder, with: record?.holder ?? ""), let record, record.holder != seen,
+            !hasReportedOtherJob, let other = identity.otherJob(in: record, for: .current(label: nil))
+        else { return }
+        hasReportedOtherJob = true
+        reporter.report(.sharedPath(own: identity.name, other: "\(other.name) on \(record.owner)"))
     }
 
     private mutating func readClock() -> Int64 {
@@ -156,7 +174,8 @@ struct JobRunner {
             do {
                 attempt = try await lease.prepare {
                     try await job.ledger.begin(
-                        period, request: request, timetable: publishes ? timetable : nil, in: state, at: now,
+                        period, of: identity, request: request, timetable: publishes ? timetable : nil, in: state,
+                        at: now,
                         checksClock: job.options.clock == nil, holding: lease)
                 }
             } catch let error as JobLedger.ClockError {

@@ -75,7 +75,8 @@ extension JobLedger {
             }
             let timetable = isTaken == true ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
             let attempt = try await begin(
-                JobPeriod(start: start, end: end), request: request, timetable: timetable, in: state, at: now,
+                JobPeriod(start: start, end: end), of: firing.command?.job, request: request, timetable: timetable,
+                in: state, at: now,
                 checksClock: true, holding: lease)
             if let attempt { return (outcome, attempt) }
         }

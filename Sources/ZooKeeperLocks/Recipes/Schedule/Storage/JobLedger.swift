@@ -32,7 +32,7 @@ package struct JobLedger: Sendable {
         (store, self.label, self.acl) = (try JobStore(path, client: client), label, acl)
     }
 
-    /// Reads the job's state for ``begin(_:request:timetable:in:at:checksClock:holding:)``.
+    /// Reads the job's state for ``begin(_:of:request:timetable:in:at:checksClock:holding:)``.
     func read(holding lease: Lease) async throws(LockError) -> JobState {
         try await lease.perform(on: path) { () async throws(ZooKeeperError) in
             try await store.readState()
@@ -46,7 +46,8 @@ package struct JobLedger: Sendable {
     /// - Returns: `nil` if the caller must read the state and decide again.
     /// - Throws: ``LockError`` or ``ClockError``.
     func begin(
-        _ period: JobPeriod, request: JobRequest? = nil, timetable: JobTimetable? = nil, in state: JobState,
+        _ period: JobPeriod, of job: JobIdentity? = nil, request: JobRequest? = nil, timetable: JobTimetable? = nil,
+        in state: JobState,
         at now: Int64, checksClock: Bool, holding lease: Lease
     ) async throws -> Attempt? {
         var old = state
@@ -69,7 +70,8 @@ package struct JobLedger: Sendable {
             new.control.value?.timetable = timetable
         }
         let record = new.begin(
-            period.start, request: request, owner: .current(label: label), holder: String(lease.node.name), at: now)
+            period.start, request: request, owner: .current(label: label), job: job, holder: String(lease.node.name),
+            at: now)
         var transaction = Transaction()
         store.add(&new.history, replacing: old.history, to: &transaction)
         store.add(&new.record, replacing: old.record, to: &transaction)

@@ -41,6 +41,8 @@ struct JobRecord: JobData {
     /// Whether the runner watches for a stop. Up to 0.4.0, a runner cannot record its outcome if its record has changed.
     var acceptsStop: Bool?
     private(set) var stop: Stop?
+    /// Versions before 0.8.0 omit this field, and drop it from the records that they rewrite.
+    var job: JobIdentity?
 
     init(scheduled: Int64, attempt: Int, owner: Owner, holder: String, started: Int64) {
         (self.scheduled, self.attempt, self.owner) = (scheduled, attempt, owner)

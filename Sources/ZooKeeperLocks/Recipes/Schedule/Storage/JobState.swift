@@ -11,7 +11,9 @@ struct JobState: Sendable {
     ///
     /// A requested attempt goes only into the history. The job's record therefore never moves back, and a failed
     /// request neither reopens a completed period nor causes retries.
-    mutating func begin(_ scheduled: Int64, request: JobRequest?, owner: Owner, holder: String, at now: Int64)
+    mutating func begin(
+        _ scheduled: Int64, request: JobRequest?, owner: Owner, job: JobIdentity? = nil, holder: String, at now: Int64
+    )
         -> JobRecord
     {
         let (attempts, previous) = (attempts, record.value)
@@ -22,6 +24,7 @@ struct JobState: Sendable {
         attempt.lastSuccess = previous?.lastSuccess
         attempt.counted = (samePeriod?.countedAttempts ?? 0) + (request == nil ? 1 : 0)
         attempt.request = request
+        attempt.job = job
         attempt.acceptsStop = true
         if let request {
             if request == control.value?.request { control.value?.take(request) }
