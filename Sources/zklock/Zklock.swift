@@ -19,6 +19,7 @@ struct Zklock: ParsableCommand {
               zklock watch /locks/deploy
               zklock wait --timeout 10m /locks/migration
               zklock job show /jobs/nightly
+              zklock result show /payments/order-17
               zklock revoke /locks/deploy --reason "hotfix" --wait 30s
               zklock break /locks/deploy --token 4294967312
 
@@ -29,7 +30,8 @@ struct Zklock: ParsableCommand {
         version: "zklock 0.8.0-dev",
         subcommands: [
             RunCommand.self, ElectCommand.self, ListCommand.self, WatchCommand.self, TestCommand.self,
-            WaitCommand.self, JobCommand.self, DeadlocksCommand.self, RevokeCommand.self, BreakCommand.self,
+            WaitCommand.self, JobCommand.self, ResultCommand.self, UsageCommand.self, DeadlocksCommand.self,
+            RevokeCommand.self, BreakCommand.self,
             ChangeCommand.self, CloseSessionCommand.self,
             CreateRootCommand.self, DoctorCommand.self, BenchCommand.self,
         ]

@@ -17,9 +17,17 @@ enum Remedy {
     static func message(for error: any Error) -> String {
         switch code(of: error) {
         case .tlsFailed?: "\(error) (see \(tlsOptions))"
-        case .authenticationFailed?: "\(error) (see \(identityOptions))"
+        case .authenticationFailed?, .notAuthorized?: "\(error) (see \(identityOptions))"
         default: "\(error)"
         }
+    }
+
+    /// Returns a message that lists the first few unreadable paths and explains how to get access.
+    static func message(forUnreadable paths: [NodePath]) -> String {
+        let shown = paths.prefix(5)
+        let rest = paths.count > shown.count ? " and \(paths.count - shown.count) more" : ""
+        return "no permission to read \(shown.map(\.string).joined(separator: ", "))\(rest); "
+            + "authenticate as a user with read permission (\(identityOptions)), or specify another path"
     }
 
     /// Returns the advice of `zklock doctor`, or `nil` if the error has no specific remedy.

@@ -46,7 +46,7 @@ struct JobOptions: ParsableArguments {
     func report(_ text: String) { Zklock.printMessage("\(path): \(text)") }
 }
 
-/// Who pauses a job, or requests or stops a run.
+/// The operator to record with a change.
 struct UserOption: ParsableArguments {
     @Option(help: .init("The name to record (default: $SUDO_USER, or the current user).", valueName: "name"))
     var by: String?

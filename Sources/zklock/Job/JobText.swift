@@ -140,9 +140,7 @@ enum JobText {
         if let duration = run.duration { line.add("durationMs", duration) }
         if let failure = run.failure { line.add("error", failure) }
         if let lastSuccess = run.lastSuccess { line.add("lastSuccessMs", lastSuccess.milliseconds) }
-        line.add("host", run.owner.host)
-        line.add("pid", Int(run.owner.pid))
-        if let label = run.owner.label { line.add("label", label) }
+        QueueText.add(run.owner, to: &line)
         line.add("manual", run.requestedBy != nil)
         if let owner = run.requestedBy { line.add("requestedBy", operatorObject(owner)) }
         if let stop = run.stop {

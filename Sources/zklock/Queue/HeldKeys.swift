@@ -20,6 +20,14 @@ enum HeldKeys {
         let names = candidates(in: queue)
         guard !names.isEmpty else { return false }
         let paths = names.prefix(maximumChecks).compactMap { try? queue.path.appending($0) }
+        for path in paths where StoredClaims.isParentOfClaims(path) {
+            guard let count = try? await client.exists(path)?.numChildren, count > 0,
+                (try? await StoredClaims(at: [queue.path], client: client))?.count ?? 0 > 0
+            else { continue }
+            Zklock.printMessage(
+                "\(queue.path) itself has no holder, but workers hold its items: list them with zklock ls --claims")
+            return true
+        }
         let checked = await client.occupancy(of: paths)
         let held = checked.filter(\.value).keys.sorted { $0.string < $1.string }
         var parts = held.prefix(5).map { "'\(KeyedLock.key(of: $0) ?? String($0.name))'" }

@@ -4,7 +4,9 @@ import ZooKeeperLocks
 
 /// The option that selects one key of a keyed lock.
 struct KeyOption: ParsableArguments {
-    @Option(help: .init("Use this key of the keyed lock at the path, as an application does.", valueName: "text"))
+    @Option(
+        help: .init(
+            "Use this key under the path, such as that of a keyed lock, as an application does.", valueName: "text"))
     var key: [String] = []
 
     /// Returns the path of the key's queue, or `path` itself if there is no key.

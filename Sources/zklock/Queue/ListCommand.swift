@@ -7,7 +7,7 @@ import _ZooKeeperToolArguments
 struct ListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls",
-        abstract: "List a lock's holders and waiters, or all held locks under a path.",
+        abstract: "List a lock's holders and waiters, or the held locks, jobs, batch items and results under a path.",
         discussion: """
             If the path itself has contenders, shows its queue in order. Otherwise, lists all held locks under the \
             path. This reads every znode in the subtree, so pass the closest common parent of your locks.
@@ -17,6 +17,10 @@ struct ListCommand: AsyncParsableCommand {
 
             After the locks, shows the last run of each scheduled job (`zklock run --once-per`), even if its lock is \
             free. With --json, jobs are listed only if you pass --jobs.
+
+            Then shows up to \(overviewLimit) items of batch claims with their owners, and the \(overviewLimit) newest \
+            results of RunOnce. An item is "unfinished" if its last owner failed and it is free again; a finished item \
+            leaves no record. To list all of them, or to get JSON, pass --claims or --results. --key selects one.
 
             If a lock's name is an escaped key of a keyed lock, such as user%3A42, the key is shown as well.
 
@@ -28,32 +32,66 @@ struct ListCommand: AsyncParsableCommand {
               zklock ls /locks/deploy
               zklock ls /locks --json
               zklock ls /jobs --jobs --json
+              zklock ls /partitions --claims --key p7
+              zklock ls /payments --results --json
             """)
+
+    /// How many items and results a listing of all kinds shows.
+    private static let overviewLimit: Int = 40
+
+    private struct Contents: Sendable {
+        var queue: QueueSnapshot
+        var search: LockSearchResult = LockSearchResult()
+        var jobs: [JobSummary] = []
+        var claims: RecordSearch.Listing?
+        var results: RecordSearch.Listing?
+    }
 
     @OptionGroup var connection: ConnectionOptions
 
-    @Flag(help: "Print one line of JSON for each contender, or for each lock.")
+    @Flag(help: "Print one line of JSON for each contender, lock, job, item or result.")
     var json = false
 
     @Flag(name: .customLong("jobs"), help: "List only the scheduled jobs at or under the path, with their last runs.")
     var onlyJobs = false
+
+    @Flag(
+        name: .customLong("claims"), help: "List only the held and unfinished items of batch claims, with their owners."
+    )
+    var onlyClaims: Bool = false
+
+    @Flag(name: .customLong("results"), help: "List only the results of RunOnce, newest first.")
+    var onlyResults: Bool = false
 
     @OptionGroup var key: KeyOption
 
     @Argument(help: "A lock path, or a path to search for locks (default: /).", transform: ConnectionOptions.path)
     var path: NodePath = .root
 
-    mutating func validate() throws { path = try key.resolve(path) }
+    mutating func validate() throws {
+        path = try key.resolve(path)
+        guard [onlyJobs, onlyClaims, onlyResults].count(where: \.self) <= 1 else {
+            throw ValidationError("specify at most one of --jobs, --claims and --results")
+        }
+    }
 
     func run() async throws {
-        var ((queue, search, jobs), note) = try await ZooKeeperClient.with(try connection.configuration()) {
+        if onlyClaims || onlyResults {
+            return try await ZooKeeperClient.with(try connection.configuration()) { try await listRecords($0) }
+        }
+        let (contents, note) = try await ZooKeeperClient.with(try connection.configuration()) {
             (try await read($0), json ? "" : await noteIfMissing($0))
         }
+        var queue = contents.queue
+        let (search, jobs) = (contents.search, contents.jobs)
         if jobs.contains(where: { $0.path == path }) {
             queue.others.removeAll(where: QueueSnapshot.jobNodeNames.contains)
         }
         let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
-        if !onlyJobs, !isUndetermined { show(queue, search, note: note) }
+        // Next to items or results, the message that no locks are held would suggest that nothing was found.
+        let hasOnlyRecords =
+            search.locks.isEmpty && [contents.claims, contents.results].contains { $0?.count ?? 0 > 0 }
+        if !onlyJobs, !isUndetermined, !hasOnlyRecords { show(queue, search, note: note) }
         if !jobs.isEmpty {
             let followsTable = !onlyJobs && !(queue.entries.isEmpty && search.locks.isEmpty)
             Zklock.writeOutput(
@@ -64,34 +102,70 @@ struct ListCommand: AsyncParsableCommand {
                 if let pause = job.pause { Zklock.printMessage("\(job.path) was \(JobText.describe(pause))") }
             }
         }
+        showRecords(contents)
         if isUndetermined {
             throw ZklockError(
                 "cannot determine whether \(onlyJobs ? "a job has run" : "a lock is held") under \(path): "
-                    + Self.permissionMessage(search.denied))
+                    + Remedy.message(forUnreadable: search.denied))
         }
         if onlyJobs, jobs.isEmpty, !json { Zklock.printMessage("found no job records at or under \(path)\(note)") }
         if !search.denied.isEmpty {
-            Zklock.printMessage("the list may be incomplete: \(Self.permissionMessage(search.denied))")
+            Zklock.printMessage("the list may be incomplete: \(Remedy.message(forUnreadable: search.denied))")
         }
     }
 
-    private func read(_ client: ZooKeeperClient) async throws -> (QueueSnapshot, LockSearchResult, [JobSummary]) {
-        let queue = try await client.queue(of: path)
-        var search = LockSearchResult()
-        if queue.entries.isEmpty || onlyJobs {
-            let progress = ProgressLine()
-            defer { progress.clear() }
-            search = try await client.searchLocks(under: path) { [path] count in
-                progress.update("\(path): \(count) znodes scanned")
+    private func read(_ client: ZooKeeperClient) async throws -> Contents {
+        var contents = Contents(queue: try await client.queue(of: path))
+        if contents.queue.entries.isEmpty || onlyJobs {
+            var records = RecordSearch(under: path)
+            contents.search = try await client.searchShowingProgress(under: path) { records.add($0) }
+            if !json, !onlyJobs {
+                contents.claims = try await records.claims(
+                    item: key.key.first, json: false, limit: Self.overviewLimit, client)
+                contents.results = try await records.results(json: false, limit: Self.overviewLimit, client)
             }
-        } else if queue.others.contains(where: QueueSnapshot.jobNodeNames.contains) {
-            search.possibleJobs = [path]
+        } else if contents.queue.others.contains(where: QueueSnapshot.jobNodeNames.contains) {
+            contents.search.possibleJobs = [path]
         }
         // Scripts treat every line of plain `--json` as a contender or a held lock.
-        guard onlyJobs || !json else { return (queue, search, []) }
+        guard onlyJobs || !json else { return contents }
         // Without --jobs, a znode that merely has the name of a job's record is not worth a message.
-        let jobs = try await client.jobs(at: search.possibleJobs) { if onlyJobs { Zklock.printMessage("\($0)") } }
-        return (queue, search, jobs)
+        contents.jobs = try await client.jobs(at: contents.search.possibleJobs) {
+            if onlyJobs { Zklock.printMessage("\($0)") }
+        }
+        return contents
+    }
+
+    private func showRecords(_ contents: Contents) {
+        var followsTable = !contents.search.locks.isEmpty || !contents.jobs.isEmpty
+        for (listing, kind) in [(contents.claims, "claims"), (contents.results, "results")] {
+            guard let listing, listing.count > 0 else { continue }
+            Zklock.writeOutput((exchange(&followsTable, with: true) ? "\n" : "") + listing.table)
+            if listing.isTruncated {
+                Zklock.printMessage(
+                    "showing \(listing.count) of \(listing.candidates) \(kind): list all with --\(kind), or select one with --key"
+                )
+            }
+        }
+    }
+
+    private func listRecords(_ client: ZooKeeperClient) async throws {
+        var records = RecordSearch(under: path)
+        let denied = try await client.searchShowingProgress(under: path) { records.add($0) }.denied
+        let listing =
+            if onlyClaims {
+                try await records.claims(item: key.key.first, json: json, limit: .max, client)
+            } else {
+                try await records.results(json: json, limit: .max, client)
+            }
+        Zklock.writeOutput(listing.table)
+        if !denied.isEmpty {
+            let message = "the list may be incomplete: \(Remedy.message(forUnreadable: denied))"
+            guard listing.count > 0 else { throw ZklockError(message) }
+            Zklock.printMessage(message)
+        } else if listing.count == 0, !json {
+            Zklock.printMessage("found no \(onlyClaims ? "held or unfinished items" : "results") at or under \(path)")
+        }
     }
 
     /// Returns an addition to the message that nothing was found. A path that cannot be checked counts as existing.
@@ -116,11 +190,4 @@ struct ListCommand: AsyncParsableCommand {
         }
     }
 
-    /// Returns a message that lists the first few unreadable paths and explains how to get access.
-    private static func permissionMessage(_ paths: [NodePath]) -> String {
-        let shown = paths.prefix(5)
-        let rest = paths.count > shown.count ? " and \(paths.count - shown.count) more" : ""
-        return "no permission to read \(shown.map(\.string).joined(separator: ", "))\(rest); "
-            + "authenticate as a user with read permission (\(Remedy.identityOptions)), or list another path"
-    }
 }

@@ -81,7 +81,13 @@ enum QueueText {
         return line
     }
 
-    private static func add(_ path: NodePath, to line: inout JSONLine) {
+    static func add(_ owner: Owner, to line: inout JSONLine) {
+        line.add("host", owner.host)
+        line.add("pid", Int(owner.pid))
+        if let label = owner.label { line.add("label", label) }
+    }
+
+    static func add(_ path: NodePath, to line: inout JSONLine) {
         line.add("path", path.string)
         if let key = key(of: path) { line.add("key", key) }
     }
@@ -95,9 +101,7 @@ enum QueueText {
         line.add("session", "0x" + String(UInt64(bitPattern: entry.session), radix: 16))
         line.add("naming", "\(entry.naming)")
         if let owner = entry.owner {
-            line.add("host", owner.host)
-            line.add("pid", Int(owner.pid))
-            if let label = owner.label { line.add("label", label) }
+            add(owner, to: &line)
         } else if let identifier = entry.identifier {
             line.add("identifier", identifier)
         }
@@ -128,7 +132,9 @@ enum QueueText {
     /// Describes a contender. The text may have control characters, which are replaced when it is printed.
     static func describe(_ entry: QueueEntry) -> String {
         if entry.isHidden { return "\(entry) (no read permission)" }
-        return entry.description + (entry.session == 0 ? " (persistent until deleted manually)" : "")
+        // The label of reserved permits says how to remove them.
+        let hasPermits = if case .permits = entry.claim { true } else { false }
+        return entry.description + (entry.session == 0 && !hasPermits ? " (persistent until deleted manually)" : "")
             + (entry.revocation == nil ? "" : " (revocation requested)")
     }
 

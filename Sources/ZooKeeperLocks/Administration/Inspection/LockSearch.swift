@@ -3,8 +3,8 @@ public import ZooKeeper
 extension ZooKeeperClient {
     /// Returns all held locks at or under `root`, sorted by path. The result is empty if `root` does not exist.
     ///
-    /// This method reads every znode in the subtree, up to 256 concurrently. It skips znodes that the client is not
-    /// allowed to read and znodes that are deleted during the search.
+    /// This method reads every znode in the subtree, up to 256 concurrently and at a limited rate. It skips znodes that the
+    /// client is not allowed to read and znodes that are deleted during the search.
     ///
     /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to list `root` itself, or
     ///   one of the errors common to all requests.
@@ -13,12 +13,12 @@ extension ZooKeeperClient {
     }
 
     /// Does the same as ``locks(under:)``, but also returns the znodes that were skipped for lack of permission.
-    /// Calls `onProgress` after each znode with the number of znodes read so far.
+    /// Calls `onVisit` for each znode that is not a contender, after its parent.
     package func searchLocks(
-        under root: NodePath, onProgress: @escaping @Sendable (Int) -> Void
+        under root: NodePath, onVisit: (VisitedZnode) -> Void
     ) async throws(ZooKeeperError) -> LockSearchResult {
         let result = await withTaskGroup(of: LockSearch.Visit.self) { group in
-            await LockSearch.search(root, self, in: &group, onProgress)
+            await LockSearch.search(root, self, in: &group, onVisit)
         }
         var found = try result.get()
         found.locks.sort { $0.path.string < $1.path.string }
@@ -26,6 +26,15 @@ extension ZooKeeperClient {
         found.possibleJobs.sort { $0.string < $1.string }
         return found
     }
+}
+
+/// A znode that a search has listed.
+package struct VisitedZnode: Sendable {
+    package let path: NodePath
+    package let stat: Stat
+    /// The number of its children that are contenders, including the znodes of a ``PermitReserve``.
+    package let contenderCount: Int
+    let reservedPermits: Int
 }
 
 /// The outcome of a search for locks.
@@ -41,11 +50,14 @@ package struct LockSearchResult: Sendable {
     package init() {}
 }
 
-private enum LockSearch {
+enum LockSearch {
     /// The maximum number of znodes to read concurrently.
     static let maximumConcurrentReads = 256
+    /// Limits a search to 10,000 znodes a second, so that a large tree leaves most of a server's time to other clients.
+    static let timePerZnode: Duration = .microseconds(100)
 
     struct Finding: Sendable {
+        var znode: VisitedZnode
         var lock: LockSummary?
         var holdingSince: Int64?
         /// The children that are not contenders, and may therefore contain more locks.
@@ -62,11 +74,12 @@ private enum LockSearch {
     /// Searches the subtree, starting a new read as soon as each response arrives.
     static func search(
         _ root: NodePath, _ client: ZooKeeperClient, in group: inout TaskGroup<Visit>,
-        _ onProgress: @Sendable (Int) -> Void
+        _ onVisit: (VisitedZnode) -> Void
     ) async -> Result<LockSearchResult, ZooKeeperError> {
         var found = LockSearchResult()
         var pending = [root]
         var (running, done) = (0, 0)
+        var roundStart = ContinuousClock.now
         while true {
             while running < maximumConcurrentReads, let path = pending.popLast() {
                 group.addTask { await Visit(path: path, finding: result(at: path, client)) }
@@ -83,6 +96,7 @@ private enum LockSearch {
                     found.possibleJobs.append(visit.path)
                 }
                 pending += finding.beneath
+                onVisit(finding.znode)
             // The znode was deleted in the meantime.
             case .failure(let error) where error.code == .noNode: break
             case .failure(let error) where error.code == .notAuthorized && visit.path != root:
@@ -91,21 +105,24 @@ private enum LockSearch {
                 group.cancelAll()
                 return .failure(error)
             }
-            onProgress(done)
+            if done.isMultiple(of: maximumConcurrentReads) {
+                // After a cancellation, the next read fails.
+                try? await Task.sleep(until: roundStart + timePerZnode * maximumConcurrentReads)
+                roundStart = .now
+            }
         }
     }
 
     private static func result(at path: NodePath, _ client: ZooKeeperClient) async -> Result<Finding, ZooKeeperError> {
-        do throws(ZooKeeperError) {
-            return .success(try await finding(at: path, client))
-        } catch {
-            return .failure(error)
-        }
+        await client.retryingWhileBusy { () async throws(ZooKeeperError) in try await finding(at: path, client) }
     }
 
     private static func finding(at path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Finding {
         let (children, parent) = try await client.childrenAndStat(path)
         let names = QueueNames(children)
+        let znode = VisitedZnode(
+            path: path, stat: parent, contenderCount: names.contenders.count,
+            reservedPermits: PermitReserve(among: names.contenders).permits)
         let beneath = names.others
             // Skip ZooKeeper's own system znodes.
             .filter { path != .root || $0 != "zookeeper" }
@@ -118,8 +135,8 @@ private enum LockSearch {
             let lock = LockSummary(path: path, holder: holder, waiting: waiting)
             // If the first contender has left since the listing, `parent` does not describe the new holder's grant.
             let since = index == 0 ? await QueueReader(client, path).holdingSince(holder, parent) : nil
-            return Finding(lock: lock, holdingSince: since, beneath: beneath)
+            return Finding(znode: znode, lock: lock, holdingSince: since, beneath: beneath)
         }
-        return Finding(lock: nil, beneath: beneath)
+        return Finding(znode: znode, beneath: beneath)
     }
 }

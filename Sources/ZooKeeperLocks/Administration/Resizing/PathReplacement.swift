@@ -81,8 +81,7 @@ struct PathReplacement: Sendable {
 
     /// - Parameter raisesVersion: Whether to give the new path a data version that the old path never had.
     private func transaction(raisesVersion: Bool) async throws(ZooKeeperError) -> Transaction {
-        let acl = try await client.acl(of: path).acl
-        try acl.checkHashes(of: path)
+        let acl = try await client.inheritableACL(of: path)
         let (old, stat) = try await client.get(path)
         guard old == ParentData(old).permits.map(ParentData.semaphore) ?? StripeLayout(old)?.data else {
             throw Self.foreignData(at: path)
@@ -93,7 +92,11 @@ struct PathReplacement: Sendable {
         if let pathLease { transaction.check(pathLease.node) }
         let names = try await client.children(path)
         let stripes = names.filter { StripeLayout.isStripe($0) }
-        try delete(names.filter { !StripeLayout.isStripe($0) }, in: path, &transaction)
+        // A recursive change may have mistaken this path for a parent of semaphores.
+        if names.contains(PermitChanges.nodeName) {
+            transaction.delete(path.appending(unchecked: PermitChanges.nodeName))
+        }
+        try delete(names.filter { !StripeLayout.isStripe($0) && $0 != PermitChanges.nodeName }, in: path, &transaction)
         for stripe in try await contents(of: stripes.map { path.appending(unchecked: $0) }) {
             try delete(stripe.names, in: stripe.path, &transaction)
             transaction.delete(stripe.path, version: stripe.version)

@@ -1,5 +1,13 @@
 public import ZooKeeper
 
+/// What a change of permits or stripes has done.
+package enum ResizeOutcome: Hashable, Sendable {
+    /// The path was missing or had no number.
+    case created
+    case changed(from: Int)
+    case unchanged
+}
+
 /// Changes the number of permits or stripes of a path that is in use.
 ///
 /// During a rolling update, old clients specify only the previous number, while new clients pass both numbers to
@@ -34,6 +42,13 @@ extension ZooKeeperClient {
     public func changePermits(
         of path: String, to permits: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
+        _ = try await resizeSemaphore(path, to: permits, acl: acl, timeout: timeout)
+    }
+
+    /// - Parameter expected: If set, a path that is missing or stores another number stays unchanged.
+    package func resizeSemaphore(
+        _ path: String, to permits: Int, from expected: Int? = nil, acl: [ACL] = [.open], timeout: Duration?
+    ) async throws(LockError) -> ResizeOutcome {
         var plan = CallPlan(timeout, on: self)
         let semaphore = try wrappingErrors { () throws(ZooKeeperError) in
             try self.semaphore(
@@ -42,12 +57,13 @@ extension ZooKeeperClient {
         let place = try plan.takePlace(for: semaphore.queue)
         defer { place?.leave() }
         let data = ParentData.semaphore(permits)
-        while let old = try await storedData(semaphore.path, orCreate: data, acl, plan) {
+        while let old = try await storedData(semaphore.path, orCreate: expected == nil ? data : nil, acl, plan) {
             guard let found = ParentData(old).permits else {
                 throw .permitsDisagree(semaphore.path, expected: permits, found: nil)
             }
+            if let expected, found != expected { return .unchanged }
             // An abandoned update may have left permits reserved. If so, replace the path to free them.
-            if found == permits, try await !hasReserve(semaphore.path, plan) { return }
+            if found == permits, try await !hasReserve(semaphore.path, plan) { return .unchanged }
             let queue = try wrappingErrors { () throws(ZooKeeperError) in
                 try LockQueue(
                     semaphore.path, client: self, configuration: QueueConfiguration(semaphore.options, for: .semaphore),
@@ -56,12 +72,14 @@ extension ZooKeeperClient {
             }
             do throws(LockError) {
                 let lease = try await queue.acquire(following: plan, file: #fileID, line: #line)
-                return try await replace(semaphore.path, data, lease, following: plan)
+                try await replace(semaphore.path, data, lease, following: plan)
+                return .changed(from: found)
             } catch {
                 // Retry if another client changed the number in the meantime.
                 guard case .permitsDisagree(_, _, _?) = error else { throw error }
             }
         }
+        return expected == nil ? .created : .unchanged
     }
 
     /// Changes the number of stripes of the striped lock at `path`.
@@ -77,6 +95,12 @@ extension ZooKeeperClient {
     public func changeStripes(
         of path: String, to stripes: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
+        _ = try await resizeStripedLock(path, to: stripes, acl: acl, timeout: timeout)
+    }
+
+    package func resizeStripedLock(
+        _ path: String, to stripes: Int, acl: [ACL] = [.open], timeout: Duration?
+    ) async throws(LockError) -> ResizeOutcome {
         var plan = CallPlan(timeout, on: self)
         let options = Self.resizeOptions(acl, "resizing to \(stripes) stripes")
         let lock = try wrappingErrors { () throws(ZooKeeperError) in
@@ -95,7 +119,7 @@ extension ZooKeeperClient {
             guard let found = StripeLayout(old) else {
                 throw .stripesDisagree(lock.path, expected: lock.layout, found: nil)
             }
-            if found == lock.layout { return }
+            if found == lock.layout { return .unchanged }
             // New stripes inherit the path's ACL.
             var options = options
             options.acl = try await currentACL(of: lock.path, plan) ?? acl
@@ -110,12 +134,14 @@ extension ZooKeeperClient {
             do throws(LockError) {
                 let lease = try await all.queue.acquire(all.queues, following: plan, file: #fileID, line: #line)
                 try await replace(lock.path, lock.layout.data, lease, pathLease, following: plan)
-                return await pathLease.release()
+                await pathLease.release()
+                return .changed(from: found.count)
             } catch {
                 await pathLease.release()
                 guard case .stripesDisagree(_, _, _?) = error else { throw error }
             }
         }
+        return .created
     }
 
     private func replace(
@@ -133,13 +159,18 @@ extension ZooKeeperClient {
         try result.get()
     }
 
+    /// Returns the path's ACL for use in a new znode, and throws if the servers have hidden part of it.
+    package func inheritableACL(of path: NodePath) async throws(ZooKeeperError) -> [ACL] {
+        let acl = try await acl(of: path).acl
+        try acl.checkHashes(of: path)
+        return acl
+    }
+
     /// Returns the path's ACL, or `nil` if the path has been deleted.
     private func currentACL(of path: NodePath, _ plan: CallPlan) async throws(LockError) -> [ACL]? {
         try await plan.perform(with: self, on: path) { [self] () async throws(ZooKeeperError) -> [ACL]? in
             do throws(ZooKeeperError) {
-                let acl = try await acl(of: path).acl
-                try acl.checkHashes(of: path)
-                return acl
+                return try await inheritableACL(of: path)
             } catch {
                 guard error.code == .noNode else { throw error }
                 return nil
@@ -153,16 +184,18 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Returns the path's data. If the path is missing or empty, initializes it with `data` and returns `nil`, because
+    /// Returns the path's data. If the path is missing or empty, stores any given `data` and returns `nil`, because
     /// there is nothing left to change. A path can be empty if it was created manually or as the parent of another
     /// znode.
     private func storedData(
-        _ path: NodePath, orCreate data: [UInt8], _ acl: [ACL], _ plan: CallPlan
+        _ path: NodePath, orCreate data: [UInt8]?, _ acl: [ACL], _ plan: CallPlan
     ) async throws(LockError) -> [UInt8]? {
         try await plan.perform(with: self, on: path) { [self] () async throws(ZooKeeperError) in
             while true {
-                if let (found, stat) = try await getIfExists(path) {
-                    guard found.isEmpty else { return found }
+                let found = try await getIfExists(path)
+                if let found, !found.data.isEmpty { return found.data }
+                guard let data else { return nil }
+                if let stat = found?.stat {
                     do throws(ZooKeeperError) {
                         try await set(path, data: data, version: stat.version)
                         return nil

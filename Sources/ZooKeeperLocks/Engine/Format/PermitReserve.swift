@@ -19,8 +19,10 @@ struct PermitReserve: Hashable, Sendable {
     }
 
     /// Finds the reserve among the children of a semaphore's path.
-    init(_ children: [String]) {
-        let parts = children.compactMap { ContenderName($0) }.filter(Self.isReserveNode)
+    init(_ children: [String]) { self.init(among: children.compactMap { ContenderName($0) }) }
+
+    init(among contenders: [ContenderName]) {
+        let parts = contenders.filter(Self.isReserveNode)
         names = parts.map(\.string).sorted()
         permits = parts.reduce(0) { if case .permits(let count) = $1.claim { $0 + count } else { $0 } }
     }

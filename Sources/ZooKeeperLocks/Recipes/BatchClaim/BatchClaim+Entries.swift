@@ -57,9 +57,7 @@ extension BatchClaim {
     private func readEntry(_ item: ItemName) async throws(ZooKeeperError) -> Entry? {
         do throws(ZooKeeperError) {
             let (data, stat) = try await client.get(item.record(under: path))
-            return Entry(
-                id: item.id, owner: Owner(data), isHeld: stat.numChildren > 0, attempt: Int(stat.version),
-                fencingToken: FencingToken(rawValue: stat.mzxid), since: stat.mtime)
+            return Entry(item, data, stat)
         } catch {
             guard error.code == .noNode else { throw error }
             return nil
@@ -135,5 +133,14 @@ extension BatchClaim {
             }
             return await group.reduce(into: []) { $0.append($1) }.sorted { $0.index < $1.index }
         }
+    }
+}
+
+extension BatchClaim.Entry {
+    /// Creates the entry for the contents of an item's record.
+    init(_ item: ItemName, _ data: [UInt8], _ stat: Stat) {
+        self.init(
+            id: item.id, owner: Owner(data), isHeld: stat.numChildren > 0, attempt: Int(stat.version),
+            fencingToken: FencingToken(rawValue: stat.mzxid), since: stat.mtime)
     }
 }

@@ -20,7 +20,8 @@ extension DistributedSemaphore {
     ///
     /// Until the path is changed, a single request for more than the previous number of permits throws
     /// ``LockError/permitsDisagree(_:expected:found:)``. If the new number is smaller, each acquire takes one extra
-    /// request during that time.
+    /// request during that time. The value also reads the stored number before its first acquire, and occasionally
+    /// afterwards.
     ///
     /// - Parameters:
     ///   - path: The path of the semaphore.

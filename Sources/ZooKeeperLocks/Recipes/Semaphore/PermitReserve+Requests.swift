@@ -23,7 +23,7 @@ extension PermitReserve {
                 let reserve = PermitReserve(try await client.children(path))
                 if reserve.permits >= count { return reserve }
                 var transaction = Transaction()
-                let label = "reserved until the path is changed to fewer than \(total) permits"
+                let label = "reserved until zklock change sets \(total - count) permits, or restores \(total)"
                 transaction.create(
                     path.appending(unchecked: name(count - reserve.permits)), data: Owner.current(label: label).data,
                     acl: acl)

@@ -23,7 +23,12 @@ final class PermitTransition: Sendable {
         /// The last known number of permits stored at the path.
         var stored: Int
         var reserve: PermitReserve?
+        /// When `stored` was last read.
+        var readTime: Uptime?
     }
+
+    /// How long the stored number is used without reading it again.
+    private static let refreshInterval: Duration = .seconds(1)
 
     private let permits: Int
     private let previous: Int
@@ -32,7 +37,6 @@ final class PermitTransition: Sendable {
     init(to permits: Int, from previous: Int) {
         self.permits = permits
         self.previous = previous
-        // If the path does not exist yet, create it with the previous number, because old clients may still join.
         state = Locked(State(stored: previous))
     }
 
@@ -44,6 +48,13 @@ final class PermitTransition: Sendable {
         var plan = plan
         let place = try plan.takePlace(for: queue)
         defer { place?.leave() }
+        do {
+            try await refreshStoredPermits(queue, plan)
+        } catch {
+            // The queue cannot count a call that never reaches it.
+            ObservedWait.start(queue)?.ended(with: error, timeout: plan.timeout)
+            throw error
+        }
         while true {
             let (stored, known) = state.withLock { ($0.stored, $0.reserve) }
             do throws(LockError) {
@@ -79,10 +90,24 @@ final class PermitTransition: Sendable {
         return min(permits, try await storedPermits(queue, plan) ?? permits)
     }
 
+    /// Joining the queue reveals another number, but not that the path has been deleted, which a reserve prevents.
+    private func refreshStoredPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) {
+        let isCurrent = state.withLock {
+            $0.reserve != nil || $0.readTime.map { .now - $0 < Self.refreshInterval } == true
+        }
+        guard !isCurrent, let found = try await storedPermits(queue, plan), found == permits || found == previous else {
+            return
+        }
+        state.withLock { $0 = State(stored: found, reserve: $0.stored == found ? $0.reserve : nil, readTime: .now) }
+    }
+
+    /// A missing path gets the previous number, because old clients may still join, unless all semaphores under one of its
+    /// ancestors have been changed.
     private func storedPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) -> Int? {
         try await plan.perform(with: queue.client, on: queue.path) { [self] () async throws(ZooKeeperError) in
             guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
-                return previous
+                let changed = try await PermitChanges.permits(for: queue.path, replacing: previous, queue.client)
+                return changed == permits ? permits : previous
             }
             return ParentData(data).permits
         }

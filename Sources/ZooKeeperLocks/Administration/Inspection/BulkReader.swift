@@ -1,0 +1,69 @@
+import ZooKeeper
+
+/// Reads the data of any number of znodes, at a limited rate and with few requests and bytes in flight.
+struct BulkReader {
+    private static let maximumRequests: Int = 32
+    private static let maximumBytes: Int = 1 << 20
+    private static let timePerByte: Duration = .nanoseconds(50)
+
+    // See `LockSearch.Visit` for why this is a struct.
+    private struct Response: Sendable {
+        var index: Int
+        var contents: Result<(data: [UInt8], stat: Stat), ZooKeeperError>
+    }
+
+    let client: ZooKeeperClient
+
+    /// Calls `body` for each element in order, until it returns `false`. Skips deleted and unreadable znodes.
+    ///
+    /// - Parameter znode: Returns the path to read for an element, and the expected size of its data.
+    func read<Element>(
+        _ elements: [Element], znode: (Element) -> (path: NodePath, size: Int), _ body: (Element, [UInt8], Stat) -> Bool
+    ) async throws(ZooKeeperError) {
+        var rest = elements[...]
+        while let largest = rest.prefix(Self.maximumRequests).map({ znode($0).size }).max() {
+            let part = rest.prefix(min(Self.maximumRequests, max(1, Self.maximumBytes / max(1, largest))))
+            rest = rest.dropFirst(part.count)
+            var end = ContinuousClock.now + LockSearch.timePerZnode * part.count
+            for (element, response) in zip(part, await responses(for: part.map { znode($0).path })) {
+                switch response.contents {
+                case .success(let (data, stat)):
+                    end += Self.timePerByte * data.count
+                    guard body(element, data, stat) else { return }
+                case .failure(let error): guard error.isMissingOrDenied else { throw error }
+                }
+            }
+            // After a cancellation, the next read fails.
+            if !rest.isEmpty { try? await Task.sleep(until: end) }
+        }
+    }
+
+    private func responses(for paths: [NodePath]) async -> [Response] {
+        await withTaskGroup(of: Response.self) { [client] group in
+            for (index, path) in paths.enumerated() {
+                group.addTask {
+                    let contents = await client.retryingWhileBusy { () async throws(ZooKeeperError) in
+                        try await client.get(path)
+                    }
+                    return Response(index: index, contents: contents)
+                }
+            }
+            return await group.reduce(into: []) { $0.append($1) }.sorted { $0.index < $1.index }
+        }
+    }
+}
+
+extension ZooKeeperError {
+    var isMissingOrDenied: Bool { code == .noNode || code == .notAuthorized }
+}
+
+extension ZooKeeperClient {
+    /// Repeats a read that the server throttles, so that one such response does not end a long search.
+    func retryingWhileBusy<Value>(_ read: () async throws(ZooKeeperError) -> Value) async -> Result<
+        Value, ZooKeeperError
+    > {
+        await Result { () async throws(ZooKeeperError) in
+            try await CallPlan(within: configuration.requestTimeout).repeating(while: \.code.isBusy, read)
+        }
+    }
+}

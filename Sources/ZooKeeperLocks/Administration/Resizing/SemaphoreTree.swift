@@ -1,0 +1,70 @@
+package import ZooKeeper
+
+/// All semaphores under a path, for `zklock change --recursive`.
+package struct SemaphoreTree: Sendable {
+    package struct Member: Sendable {
+        package let path: NodePath
+        package let permits: Int
+        /// The permits of its ``PermitReserve``.
+        package let reserved: Int
+    }
+
+    package struct Contents: Sendable {
+        /// The semaphores at or under the path, sorted by path.
+        package fileprivate(set) var semaphores: [Member] = []
+        /// The znodes that could not be read.
+        package fileprivate(set) var denied: [NodePath] = []
+        /// The records of earlier changes.
+        fileprivate var records: [NodePath] = []
+    }
+
+    package static var recordName: String { PermitChanges.nodeName }
+
+    private let root: NodePath
+    private let client: ZooKeeperClient
+
+    package init(_ root: NodePath, client: ZooKeeperClient) { (self.root, self.client) = (root, client) }
+
+    package func search() async throws(ZooKeeperError) -> Contents {
+        var (znodes, contents) = ([VisitedZnode](), Contents())
+        let shortest = ParentData.semaphore(1).count
+        let search = try await client.searchLocks(under: root) {
+            if (shortest...2 * shortest).contains(Int($0.stat.dataLength)) { znodes.append($0) }
+            if $0.path.name == PermitChanges.nodeName { contents.records.append($0.path) }
+        }
+        try await BulkReader(client: client).read(znodes, znode: { ($0.path, shortest) }) { znode, data, _ in
+            if let permits = ParentData(data).permits {
+                contents.semaphores.append(Member(path: znode.path, permits: permits, reserved: znode.reservedPermits))
+            }
+            return true
+        }
+        contents.semaphores.sort { $0.path.string < $1.path.string }
+        contents.denied = search.denied
+        return contents
+    }
+
+    /// Makes a change apply to the semaphores that are created from now on; see ``PermitChanges``.
+    ///
+    /// - Returns: Whether the path had to be created.
+    package func recordChange(to permits: Int, replacing previous: Set<Int>, in contents: Contents) async throws -> Bool
+    {
+        let node = try root.appending(PermitChanges.nodeName)
+        let isCreated = try await client.exists(root) == nil ? try await client.createIfMissing(root) : false
+        let acl = contents.records.contains(node) ? [.open] : try await client.inheritableACL(of: root)
+        // The records further down take precedence, so they must agree.
+        for node in Set(contents.records + [node]) {
+            try await client.update(node, acl: acl) { data in
+                guard var changes = data.map({ PermitChanges($0) }) ?? PermitChanges() else {
+                    throw ZooKeeperError(
+                        .invalidArgument, operation: "change", path: node,
+                        detail:
+                            "the znode contains unrecognized data and was not overwritten; upgrade this client, or delete it"
+                    )
+                }
+                changes.record(permits, replacing: previous)
+                return changes.data
+            }
+        }
+        return isCreated
+    }
+}

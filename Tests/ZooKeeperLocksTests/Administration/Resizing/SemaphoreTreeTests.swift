@@ -1,0 +1,54 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperTestKit
+
+@testable import ZooKeeperLocks
+
+@Suite(.lightweight) struct SemaphoreTreeTests {
+    @Test(arguments: [3, 9]) func missingSemaphoreFollowsTheLatestChangeAboveIt(permits: Int) async throws {
+        try await MemoryEnsemble().with { client in
+            func created(_ name: String, replacing previous: Int = 7) async throws -> Int? {
+                try await client.semaphore("/t/eu/\(name)", permits: permits, replacing: previous).withPermits {
+                    try await client.queue(of: $0.path).permits
+                }
+            }
+            func change(_ path: String, to permits: Int, from previous: Int) async throws {
+                let tree = try SemaphoreTree(NodePath(path), client: client)
+                _ = try await tree.recordChange(to: permits, replacing: [previous], in: tree.search())
+            }
+            var counts = [try await created("before")]
+            try await change("/t", to: permits, from: 7)
+            counts += try await [created("changed"), created("other", replacing: 20)]
+            try await change("/t/eu", to: 7, from: permits)
+            try await change("/t", to: 10, from: 20)
+            counts.append(try await created("restored"))
+            try await change("/t", to: permits, from: 7)
+            counts += try await [created("all"), created("before")]
+            #expect(counts == [7, permits, 20, 7, permits, 7])
+        }
+    }
+
+    @Test func unknownRecordIsIgnoredAndKept() async throws {
+        try await MemoryEnsemble().with { client in
+            let text = #"{"format":1,"replaced":{"7":3}}"#
+            #expect(PermitChanges(Array(text.utf8))?.replaced == [7: 3])
+            try await client.createIfMissing("/t/%permits", data: Array(text.replacing(":1,", with: ":2,").utf8))
+            #expect(try await PermitChanges.permits(for: NodePath("/t/a"), replacing: 7, client) == nil)
+            await expect(.invalidArgument) {
+                let tree = try SemaphoreTree(NodePath("/t"), client: client)
+                _ = try await tree.recordChange(to: 3, replacing: [7], in: tree.search())
+            }
+        }
+    }
+
+    @Test func semaphoreThatWasDeletedOrChangedAfterTheSearchIsLeftAlone() async throws {
+        try await MemoryEnsemble().with { client in
+            try await client.changePermits(of: "/other", to: 20)
+            for path in ["/missing", "/other"] {
+                #expect(try await client.resizeSemaphore(path, to: 3, from: 7, timeout: nil) == .unchanged)
+            }
+            #expect(try await SemaphoreTree(.root, client: client).search().semaphores.map(\.permits) == [20])
+        }
+    }
+}
