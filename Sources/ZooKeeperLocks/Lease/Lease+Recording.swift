@@ -9,7 +9,8 @@ extension Lease {
     ///
     /// - Parameters:
     ///   - limit: How long the caller and a shutdown wait, despite a cancellation or a loss. If `nil`, either of those ends
-    ///     the caller's wait. The loss of an enclosing lock always does.
+    ///     the caller's wait. The loss of an enclosing lock always does. After a session expiry, the caller receives
+    ///     the outcome of the write, which ends immediately.
     ///   - andWhileHeld: Whether they wait beyond `limit` for as long as the lease lasts.
     /// - Returns: `nil` if the write continues in the background.
     func record<Value: Sendable>(
