@@ -34,7 +34,7 @@ struct RecursiveChange: Sendable {
     /// - Returns: `nil` on success.
     func run(isDryRun: Bool) async throws -> ExitStatus? {
         // Validate the number before it is recorded.
-        _ = try client.semaphore("/semaphore", permits: permits)
+        _ = try client.semaphore(path.appending("*"), permits: permits)
         guard let contents = try await search() else {
             Zklock.printMessage("the search under \(path) timed out, so nothing was changed")
             return .notObtained

@@ -18,7 +18,7 @@ struct BulkReader {
     ///
     /// - Parameter znode: Returns the path to read for an element, and the expected size of its data.
     func read<Element>(
-        _ elements: [Element], znode: (Element) -> (path: NodePath, size: Int), _ body: (Element, [UInt8], Stat) -> Bool
+        _ elements: [Element], znode: (Element) -> (path: NodePath, size: Int), body: (Element, [UInt8], Stat) -> Bool
     ) async throws(ZooKeeperError) {
         var rest = elements[...]
         while let largest = rest.prefix(Self.maximumRequests).map({ znode($0).size }).max() {

@@ -57,9 +57,9 @@ package struct StoredClaims: Sendable {
 
     /// Calls `body` with each item and the path of its recipe, until it returns `false`.
     package func read(_ body: (NodePath, BatchClaim.Entry) -> Bool) async throws(ZooKeeperError) {
-        try await BulkReader(client: client).read(
-            items, znode: { ($0.name.record(under: $0.path), Owner.maximumPayloadLength) }
-        ) { item, data, stat in
+        try await BulkReader(client: client).read(items) {
+            ($0.name.record(under: $0.path), Owner.maximumPayloadLength)
+        } body: { item, data, stat in
             let entry = BatchClaim.Entry(item.name, data, stat)
             return entry.owner == nil || body(item.path, entry)
         }

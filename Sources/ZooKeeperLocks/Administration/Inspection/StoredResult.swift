@@ -38,7 +38,9 @@ extension VisitedZnode {
 extension ZooKeeperClient {
     /// Calls `body` for each of the znodes that contains a record, until it returns `false`.
     package func readResults(in znodes: [VisitedZnode], _ body: (StoredResult) -> Bool) async throws(ZooKeeperError) {
-        try await BulkReader(client: self).read(znodes, znode: { ($0.path, Int($0.stat.dataLength)) }) {
+        try await BulkReader(client: self).read(znodes) {
+            ($0.path, Int($0.stat.dataLength))
+        } body: {
             StoredResult($1, $2, at: $0.path.parent ?? .root).map(body) ?? true
         }
     }

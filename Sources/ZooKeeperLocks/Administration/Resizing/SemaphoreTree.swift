@@ -32,7 +32,9 @@ package struct SemaphoreTree: Sendable {
             if (shortest...2 * shortest).contains(Int($0.stat.dataLength)) { znodes.append($0) }
             if $0.path.name == PermitChanges.nodeName { contents.records.append($0.path) }
         }
-        try await BulkReader(client: client).read(znodes, znode: { ($0.path, shortest) }) { znode, data, _ in
+        try await BulkReader(client: client).read(znodes) {
+            ($0.path, shortest)
+        } body: { znode, data, _ in
             if let permits = ParentData(data).permits {
                 contents.semaphores.append(Member(path: znode.path, permits: permits, reserved: znode.reservedPermits))
             }

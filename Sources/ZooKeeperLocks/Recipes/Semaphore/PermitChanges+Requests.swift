@@ -7,7 +7,9 @@ extension PermitChanges {
     {
         let nodes = sequence(first: path, next: \.parent).dropFirst().compactMap { try? $0.appending(nodeName) }
         var permits: Int?
-        try await BulkReader(client: client).read(Array(nodes), znode: { ($0, 0) }) { _, data, _ in
+        try await BulkReader(client: client).read(Array(nodes)) {
+            ($0, 0)
+        } body: { _, data, _ in
             permits = PermitChanges(data)?.replaced[previous]
             return permits == nil
         }
