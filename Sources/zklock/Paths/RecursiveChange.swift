@@ -102,6 +102,13 @@ struct RecursiveChange: Sendable {
                 if case .failure(let error) = attempt.result { progress.failures[attempt.semaphore.path] = error }
             }
             guard !hasExpired, let contents = try await search() else { return }
+            // A change can take effect although its response came too late.
+            let finished = Set(contents.semaphores.filter { $0.permits == permits && $0.reserved == 0 }.map(\.path))
+            for semaphore in pending(progress)
+            where progress.failures[semaphore.path] != nil && finished.contains(semaphore.path) {
+                progress.changed.insert(semaphore.path)
+                report(semaphore)
+            }
             progress.found = contents.semaphores.filter { $0.path != path }
             if pending(progress).isEmpty { break }
         }
