@@ -7,7 +7,9 @@ import ZooKeeperTestKit
 /// Workloads near the 1 MiB packet limit. Each test starts its own server, because the load would disturb other tests.
 @Suite(.startsServers, .serialized) struct PacketLimitTests {
     /// The server's 1 MiB limit applies only to requests. The C client accepts larger responses.
-    @Test func lockHandlesChildListLargerThanPacketLimit() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func lockHandlesChildListLargerThanPacketLimit()
+        async throws
+    {
         try await TestServer.withLongSessions { _, configuration in
             let client = try await ZooKeeperClient.connect(configuration)
             let lock = try client.lock("/lock")

@@ -10,7 +10,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 /// Sessions last ten minutes here, so only a close can free a lock in time.
-@Suite(.startsServers, .serialized) struct SessionFileTests {
+@Suite(.startsServers, .serialized, .toleratesSchedulingDelay(upTo: .milliseconds(500))) struct SessionFileTests {
     private struct Scene {
         let server: TestServer
         let configuration: ZooKeeperClient.Configuration
@@ -25,7 +25,7 @@ import ZooKeeperTestKit
         }
 
         func waitForLog(_ text: String) async throws {
-            while !lines.all.contains(where: { $0.contains(text) }) { try await Task.sleep(for: .milliseconds(10)) }
+            try await lines.line(containing: text, within: .seconds(120))
         }
 
         func expectHeld() async throws { #expect(try await observer.lock("/x").tryAcquire() == nil) }
@@ -187,7 +187,9 @@ import ZooKeeperTestKit
             try await FaultProxy.with(to: scene.server) { proxy in
                 try await ZooKeeperClient.with(scene.configuration.with(servers: proxy.connectString)) { client in
                     await proxy.refuse()
-                    let dead = try #require(try LockedSessionFile.lock(scene.file, isForClient: false)?.takeSession())
+                    // A process that another test is starting can briefly share the lock.
+                    let dead = try #require(
+                        try LockedSessionFile.lock(scene.file, isForClient: false, waits: true)?.takeSession())
                     await expect(.requestTimedOut) { try await client.closeSession(of: dead) }
                 }
             }

@@ -126,7 +126,7 @@ import ZooKeeperTestKit
     }
 
     /// The job's body has returned, and the lease ends while the client waits to record that.
-    @Test(arguments: [nil, Duration.seconds(2)])
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [nil, Duration.seconds(2)])
     func jobIsNotReportedWhileItsOutcomeIsRecorded(maximumHold: Duration?) async throws {
         let (lines, ensemble) = (Recorder<String>(), MemoryEnsemble(tickTime: .seconds(1)))
         let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(4)).logging(to: lines)

@@ -26,6 +26,9 @@ private actor Instance {
             if mayRun { queue.async { job.runSynchronously(on: self.asUnownedSerialExecutor()) } }
         }
 
+        /// Waits until the jobs that have started have suspended.
+        func drain() async { await withCheckedContinuation { continuation in queue.async { continuation.resume() } } }
+
         func allow(_ count: Int) {
             for job in state.withLock({ exchange(&$0, with: (count, [])).waiting }) { enqueue(ExecutorJob(job)) }
         }
@@ -68,7 +71,14 @@ private actor Instance {
         try await withThrowingDiscardingTaskGroup { group in
             for jobs in 1...(recipe == .job ? 24 : 8) { group.addTask { try await hang(recipe, after: jobs, lines) } }
         }
-        try await waitUntil { lines.all.contains { $0.contains("did not start the work in time") } }
+        try await lines.line(containing: "did not start the work in time")
+    }
+
+    /// Releases the lock once the instance's call is suspended in its queue.
+    private func release(_ lease: Lease, to instance: Instance, on client: ZooKeeperClient) async throws {
+        try await within(.seconds(30)) { try await waitForChildren(of: lease.path, client, count: 2) }
+        await instance.executor.drain()
+        await lease.release()
     }
 
     private func hang(_ recipe: CalledRecipe, after jobs: Int, _ lines: Recorder<String>) async throws {
@@ -76,8 +86,11 @@ private actor Instance {
             let (instance, runs) = (Instance(), Counter())
             defer { instance.executor.allow(.max) }
             instance.executor.allow(jobs)
+            // A free lease can be granted without any suspension.
+            let holder = recipe == .lease ? try await client.lock("/r").acquire() : nil
             let call = Task { try await instance.call(recipe, on: client) { runs.add() } }
             defer { call.cancel() }
+            if let holder { try await release(holder, to: instance, on: client) }
             try await waitUntil { instance.executor.isHung || runs.value > 0 }
             guard runs.value == 0 else { return }
             try await expectNoContenders(of: client, "hung after \(jobs) jobs")
@@ -124,8 +137,7 @@ private actor Instance {
             let call = Task {
                 try await instance.call(.lock, on: client, timeout: .seconds(2)) { Issue.record("the body ran") }
             }
-            try await waitForChildren(of: lock.path, client, count: 2)
-            await first.release()
+            try await release(first, to: instance, on: client)
             let second = try await lock.acquire(timeout: .seconds(40))
             instance.executor.allow(.max)
             let error = await #expect(throws: LockError.self) { try await call.value }
@@ -176,7 +188,7 @@ private actor Instance {
                     let waiters = (0..<4).map { _ in
                         Task { try await client.semaphore("/s", permits: 5).acquire(timeout: .seconds(10)) }
                     }
-                    try await waitForChildren(of: all.path, holder, count: 6)
+                    try await within(.seconds(30)) { try await waitForChildren(of: all.path, holder, count: 6) }
                     let (checks, listings) = (Counter(), Counter())
                     requests.setRule {
                         if case .exists(all.path, _) = $0 { checks.add() }

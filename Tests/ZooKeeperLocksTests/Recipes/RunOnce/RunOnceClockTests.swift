@@ -44,6 +44,8 @@ import ZooKeeperTestKit
         try await ensemble.with { client in
             let once = try client.runOnce("/cache", options: makeOptions(timeToLive: Self.hour))
             #expect(try await once.value { _ in [1] } == [1])
+            // After a slow write, only this read establishes the result's age.
+            #expect(try await once.current() == [1])
             for change in [Self.hour, Duration.zero - Self.hour * 3] {
                 await ensemble.moveClock(by: change)
                 #expect(try await once.value { _ in [2] } == [1])
