@@ -45,7 +45,7 @@ import Testing
         #expect(findings(server)[1].contains("keeps its locks for 30s"))
         #expect(findings(server, timeout: 30, tick: 2).allSatisfy { $0.hasPrefix("ok") })
         server.timeouts = .seconds(4) ... .seconds(15)
-        #expect(findings(server)[1].contains("→ no session timeout that these servers grant"))
+        #expect(findings(server)[1].contains("(no session timeout that these servers grant"))
         let withoutConf = ServerTiming(name: "zk1:2181", timeouts: .seconds(4) ... .seconds(40))
         #expect(findings(withoutConf)[1].contains("syncLimit=5, \(settings)"))
     }

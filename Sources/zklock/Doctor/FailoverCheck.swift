@@ -120,8 +120,9 @@ struct FailoverCheck {
         if wait > acceptedSyncTimeout, let slowest = members.first(where: { $0.syncTimeout == wait }) {
             alternative =
                 clientAdvice(afterSyncTimeout: wait).map { "without changing the servers, \($0); or " }
-                ?? "no session timeout that these servers grant is long enough, so "
-            advice.append("set \(Self.settings(for: slowest)) on all members, in the steps of \(Self.procedure)")
+                ?? ""
+            let note = alternative.isEmpty ? " (no session timeout that these servers grant is long enough)" : ""
+            advice.append("set \(Self.settings(for: slowest)) on all members, in the steps of \(Self.procedure)\(note)")
         }
         if losers(afterSyncTimeout: min(wait, acceptedSyncTimeout)) != nil { advice.append(timeoutAdvice) }
         return .warning(
