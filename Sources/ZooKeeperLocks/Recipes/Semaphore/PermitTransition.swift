@@ -5,7 +5,7 @@ import _ZooKeeperMutex
 ///
 /// All concurrent clients use the number stored at the path, because every version of this library rejects a mismatch.
 /// The path stores the previous number until ``ZooKeeper/ZooKeeperClient/changePermits(of:to:acl:timeout:)`` is called.
-/// There are two cases:
+/// A new path can also get the new number from ``PermitChanges``. Before the change, there are two cases:
 ///
 /// - *Increase*: All clients use the previous number, so it is never exceeded.
 /// - *Decrease*: Old clients would admit too many holders, so the difference is reserved (``PermitReserve``) before
