@@ -12,8 +12,8 @@ final class Cache: Sendable {
     private let instance: Int
     private let usesLock: Bool
     private let servesStale: Bool
-    /// The last value that this instance saw, which can be served stale, and whether a refresh is in progress.
-    private let last = Mutex<(text: String?, isRenewing: Bool)>((nil, false))
+    /// The last value that this instance saw, which can be served stale, and the refresh that is in progress.
+    private let last = Mutex<(text: String?, refresh: Task<Void, Never>?)>((nil, nil))
 
     static let timeToLive = Duration.seconds(1)
 
@@ -48,6 +48,8 @@ final class Cache: Sendable {
             }
             return try await group.reduce((0, .zero)) { ($0.0 + $1.0, max($0.1, $1.1)) }
         }
+        // Closing the client would cancel the refresh, and the next instance would have to repeat it.
+        await last.withLock { $0.refresh }?.value
         try sendToParent(Message.served(answers: answers, slowest: slowest / .seconds(1)))
     }
 
@@ -59,19 +61,15 @@ final class Cache: Sendable {
             last.withLock { $0.text = text }
             return text
         }
-        let (stale, renews) = last.withLock { last in
-            let renews = last.text != nil && !last.isRenewing
-            if renews { last.isRenewing = true }
-            return (last.text, renews)
-        }
-        guard let stale else { return try await renewed() }
-        if renews {
-            Task {
-                defer { last.withLock { $0.isRenewing = false } }
-                _ = try await renewed()
-            }
-        }
+        guard let stale = last.withLock({ $0.text }) else { return try await renewed() }
+        last.withLock { if $0.refresh == nil { $0.refresh = Task { await refresh() } } }
         return stale
+    }
+
+    private func refresh() async {
+        // After a failure, the next reader starts another refresh.
+        _ = try? await renewed()
+        last.withLock { $0.refresh = nil }
     }
 
     /// Returns the current value, which this or another instance computes if necessary.

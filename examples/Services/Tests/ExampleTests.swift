@@ -1,3 +1,5 @@
+import Foundation
+import GRDB
 import Subprocess
 import Testing
 
@@ -47,11 +49,19 @@ import Testing
     @Test(arguments: [[], ["--stale"], ["--without-lock"]]) func cacheStampedeOccursOnlyWithoutLock(options: [String])
         async throws
     {
-        let cache = try await Example("nightly-report").run(["cache", "--seconds", "3"] + options)
+        let directory = FileManager.default.temporaryDirectory.appending(path: "cache-\(UUID())")
+        try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(at: directory) }
+        let file = directory.appending(path: "cache.sqlite").path
+        let cache = try await Example("nightly-report").run(["cache", "--seconds", "3", "--database", file] + options)
         #expect(cache.status == .exited(0))
         let computed = try #require(cache.number("computed"))
         // The value is valid for one second and takes 0.3 s to compute.
-        #expect(options == ["--without-lock"] ? computed > 50 : (1...4).contains(computed))
+        #expect(options == ["--without-lock"] ? computed > 50 : (1...4).contains(computed), "\(computed) computations")
+        let abandoned = try await DatabaseQueue(path: file).read {
+            try Int.fetchOne($0, sql: "SELECT count(*) FROM query WHERE NOT isOver")
+        }
+        #expect(abandoned == 0)
     }
 
     @Test(arguments: [false, true]) func rowsAreProcessedOnceOnlyWithClaims(withoutClaims: Bool) async throws {
