@@ -288,7 +288,8 @@ if !isPortable {
         .testTarget(
             name: "ZklockTests",
             dependencies: [
-                "zklock", "TestSupport", "_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser,
+                "zklock", "TestSupport", "_ZooKeeperMutex", "_ZooKeeperToolArguments", "ZooKeeper", "ZooKeeperLocks",
+                "ZooKeeperTestKit", .argumentParser,
             ],
             swiftSettings: settings
         ),

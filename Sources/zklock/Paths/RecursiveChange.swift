@@ -15,6 +15,8 @@ struct RecursiveChange: Sendable {
         var found: [SemaphoreTree.Member]
         var changed: Set<NodePath> = []
         var failures: [NodePath: LockError] = [:]
+        /// Whether `found` can lack semaphores that were created before the change was recorded.
+        var needsSearch: Bool = false
     }
 
     /// Each change delays its semaphore's later contenders, and sends several writes.
@@ -46,13 +48,15 @@ struct RecursiveChange: Sendable {
             pending(progress).forEach(report)
             progress.changed = Set(pending(progress).map(\.path))
         } else {
-            try await record(replacing: previous.map { [$0] } ?? Set(progress.found.map(\.permits)), in: contents)
+            let counts = previous.map { [$0] } ?? progress.found.map(\.permits) + [permits]
+            try await record(replacing: Set(counts), in: contents)
+            progress.needsSearch = true
         }
         defer { summarize(progress, alreadyThere: alreadyThere, isDryRun: isDryRun) }
         if !isDryRun { try await runPasses(&progress) }
         let rest = pending(progress)
         if rest.contains(where: { progress.failures[$0.path]?.isTimeout == false }) { return .failed }
-        return rest.isEmpty ? nil : .notObtained
+        return rest.isEmpty && !progress.needsSearch ? nil : .notObtained
     }
 
     /// Returns `nil` at the timeout.
@@ -85,9 +89,14 @@ struct RecursiveChange: Sendable {
                 "created \(path), which did not exist: check the path, unless all of its semaphores were idle")
         }
         let others = counts.subtracting([permits]).sorted().map { "\($0)" }.joined(separator: " or ")
-        guard !others.isEmpty else { return }
-        Zklock.printMessage(
-            "clients that replace \(others) with \(permits) now create new semaphores under \(path) with \(permits)")
+        if !others.isEmpty {
+            Zklock.printMessage(
+                "clients that replace \(others) with \(permits) now create new semaphores under \(path) with \(permits)"
+            )
+        } else if previous == nil {
+            Zklock.printMessage(
+                "found no other count under \(path): if idle semaphores still have one, add --replacing")
+        }
     }
 
     private func runPasses(_ progress: inout Progress) async throws {
@@ -110,6 +119,7 @@ struct RecursiveChange: Sendable {
                 report(semaphore)
             }
             progress.found = contents.semaphores.filter { $0.path != path }
+            progress.needsSearch = false
             if pending(progress).isEmpty { break }
         }
         warnAboutNewReserves(progress.found.filter { progress.changed.contains($0.path) })
@@ -120,6 +130,9 @@ struct RecursiveChange: Sendable {
         for semaphore in rest {
             guard let error = progress.failures[semaphore.path], !Task.isCancelled else { continue }
             Zklock.printMessage("the change of \(semaphore.path) is not confirmed: \(Remedy.message(for: error))")
+        }
+        if rest.isEmpty, progress.needsSearch {
+            Zklock.printMessage("the search for new semaphores under \(path) did not finish; run this command again")
         }
         let skipped = progress.found.filter { $0.permits != permits && !needsChange($0) }.map(\.permits)
         let counts = Set(skipped).sorted().prefix(10).map { "\($0)" }.joined(separator: " or ")

@@ -49,6 +49,7 @@ import ZooKeeperLocks
             try await zklock.check(
                 "change --recursive --permits 3 --replacing 7 /t/a", status: 125, prints: "omit --recursive")
             try await zklock.check("change --recursive --permits 3 /t", prints: "1 changed")
+            try await zklock.check("change --recursive --permits 3 /t", prints: "1 already at 3", "add --replacing")
             try await zklock.check("change --recursive --permits 3 /t/idle", status: 125, prints: "found no semaphores")
             try await zklock.check("change --recursive --permits 3 --replacing 7 /t/idle", prints: "created /t/idle")
             try await use("idle", permits: 7, client)

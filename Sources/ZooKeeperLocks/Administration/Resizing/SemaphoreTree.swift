@@ -53,10 +53,11 @@ package struct SemaphoreTree: Sendable {
         let node = try root.appending(PermitChanges.nodeName)
         let isCreated = try await client.exists(root) == nil ? try await client.createIfMissing(root) : false
         let acl = contents.records.contains(node) ? [.open] : try await client.inheritableACL(of: root)
+        let inherited = try await PermitChanges.inherited(by: root, client)
         // The records further down take precedence, so they must agree.
         for node in Set(contents.records + [node]) {
             try await client.update(node, acl: acl) { data in
-                guard var changes = data.map({ PermitChanges($0) }) ?? PermitChanges() else {
+                guard var changes = data.map({ PermitChanges($0) }) ?? inherited else {
                     throw ZooKeeperError(
                         .invalidArgument, operation: "change", path: node,
                         detail:

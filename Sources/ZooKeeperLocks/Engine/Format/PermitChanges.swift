@@ -35,7 +35,11 @@ struct PermitChanges: Hashable, Sendable, Codable {
     }
 
     mutating func record(_ permits: Int, replacing previous: Set<Int>) {
-        // The entry for `permits` itself undoes an earlier change in the opposite direction.
-        for number in previous.union([permits]) { replaced[number] = permits }
+        // This also changes the semaphores that got one of those numbers from an earlier change.
+        replaced = replaced.mapValues { previous.contains($0) ? permits : $0 }
+        for number in previous { replaced[number] = permits }
     }
+
+    /// Adds the entries of a record further up, unless this one overrides them.
+    mutating func inherit(from ancestor: Self) { replaced.merge(ancestor.replaced) { own, _ in own } }
 }

@@ -1,18 +1,16 @@
 import ZooKeeper
 
 extension PermitChanges {
-    /// Returns the number that the nearest change above `path` has given to semaphores with `previous` permits.
-    static func permits(for path: NodePath, replacing previous: Int, _ client: ZooKeeperClient)
-        async throws(ZooKeeperError) -> Int?
-    {
+    /// Returns the combined records of the ancestors of `path`. Nearer records take precedence.
+    static func inherited(by path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Self {
         let nodes = sequence(first: path, next: \.parent).dropFirst().compactMap { try? $0.appending(nodeName) }
-        var permits: Int?
+        var changes = Self()
         try await BulkReader(client: client).read(Array(nodes)) {
             ($0, 0)
         } body: { _, data, _ in
-            permits = PermitChanges(data)?.replaced[previous]
-            return permits == nil
+            if let ancestor = Self(data) { changes.inherit(from: ancestor) }
+            return true
         }
-        return permits
+        return changes
     }
 }

@@ -90,11 +90,9 @@ final class PermitTransition: Sendable {
         return min(permits, try await storedPermits(queue, plan) ?? permits)
     }
 
-    /// Joining the queue reveals another number, but not that the path has been deleted, which a reserve prevents.
+    /// Joining the queue reveals another number, but not that the path has been deleted.
     private func refreshStoredPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) {
-        let isCurrent = state.withLock {
-            $0.reserve != nil || $0.readTime.map { .now - $0 < Self.refreshInterval } == true
-        }
+        let isCurrent = state.withLock { $0.readTime.map { .now - $0 < Self.refreshInterval } == true }
         guard !isCurrent, let found = try await storedPermits(queue, plan), found == permits || found == previous else {
             return
         }
@@ -106,7 +104,7 @@ final class PermitTransition: Sendable {
     private func storedPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) -> Int? {
         try await plan.perform(with: queue.client, on: queue.path) { [self] () async throws(ZooKeeperError) in
             guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
-                let changed = try await PermitChanges.permits(for: queue.path, replacing: previous, queue.client)
+                let changed = try await PermitChanges.inherited(by: queue.path, queue.client).replaced[previous]
                 return changed == permits ? permits : previous
             }
             return ParentData(data).permits

@@ -29,12 +29,40 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test(arguments: ["/t", "/t/eu"]) func changeOfOneLimitKeepsTheChangeOfAnother(parent: String) async throws {
+        try await MemoryEnsemble().with { client in
+            for (path, permits, previous) in [("/t", 3, 7), (parent, 7, 20)] {
+                let tree = try SemaphoreTree(NodePath(path), client: client)
+                _ = try await tree.recordChange(to: permits, replacing: [previous], in: tree.search())
+            }
+            for (permits, previous) in [(3, 7), (7, 20)] {
+                let stored = try await client.semaphore("/t/eu/\(permits)", permits: permits, replacing: previous)
+                    .withPermits { try await client.queue(of: $0.path).permits }
+                #expect(stored == permits)
+            }
+        }
+    }
+
+    @Test func idleSemaphoreRecreatesItsDeletedPathWithTheNewLimit() async throws {
+        try await MemoryEnsemble().with { client in
+            let semaphore = try client.semaphore("/t/a", permits: 3, replacing: 7)
+            try await semaphore.withPermits { _ in }
+            let tree = try SemaphoreTree(NodePath("/t"), client: client)
+            _ = try await tree.recordChange(to: 3, replacing: [7], in: tree.search())
+            try await client.changePermits(of: "/t/a", to: 3)
+            try await client.delete("/t/a")
+            // The semaphore uses the number that it has read for one second.
+            try await Task.sleep(for: .milliseconds(1_050))
+            #expect(try await semaphore.withPermits { try await client.queue(of: $0.path).permits } == 3)
+        }
+    }
+
     @Test func unknownRecordIsIgnoredAndKept() async throws {
         try await MemoryEnsemble().with { client in
             let text = #"{"format":1,"replaced":{"7":3}}"#
             #expect(PermitChanges(Array(text.utf8))?.replaced == [7: 3])
             try await client.createIfMissing("/t/%permits", data: Array(text.replacing(":1,", with: ":2,").utf8))
-            #expect(try await PermitChanges.permits(for: NodePath("/t/a"), replacing: 7, client) == nil)
+            #expect(try await PermitChanges.inherited(by: NodePath("/t/a"), client).replaced.isEmpty)
             await expect(.invalidArgument) {
                 let tree = try SemaphoreTree(NodePath("/t"), client: client)
                 _ = try await tree.recordChange(to: 3, replacing: [7], in: tree.search())
