@@ -97,6 +97,11 @@ struct Work: Service {
             journal.write(Paths.lock, .gaveUp(contender))
             throw error
         }
+        // If this task hung after the grant, the lease may already be lost. `withLock` makes the same check.
+        guard lease.isHeld else {
+            journal.write(Paths.lock, .gaveUp(contender))
+            return await lease.release()
+        }
         let length = holdLength(&random)
         let work = Task(executorPreference: monitoring) { await hold([Paths.lock], contender, lease, for: length) }
         let watch = Task(executorPreference: monitoring) {
