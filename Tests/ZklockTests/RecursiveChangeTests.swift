@@ -34,9 +34,13 @@ import _ZooKeeperMutex
         let client = try await ZooKeeperClient.connect(.quiet("memory:2181", sessionTimeout: .seconds(600))) {
             StallingTransport(runtime)
         }
-        let change = try RecursiveChange(
-            path: NodePath("/t"), permits: 3, previous: 7, timeout: .seconds(1), client: client)
-        #expect(try await change.run(isDryRun: false) == .notObtained)
+        // On a slow machine, a short timeout can expire in the first search, before anything is recorded.
+        for seconds in [1, 4, 16, 64] where try await client.exists("/t/%permits") == nil {
+            let change = try RecursiveChange(
+                path: NodePath("/t"), permits: 3, previous: 7, timeout: .seconds(seconds), client: client)
+            #expect(try await change.run(isDryRun: false) == .notObtained)
+        }
+        #expect(try await client.exists("/t/%permits") != nil)
         await client.close()
     }
 }

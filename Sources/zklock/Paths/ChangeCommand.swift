@@ -20,7 +20,7 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             --recursive changes all semaphores under the path, such as one for each tenant, and prints each with its \
             previous count. Clients that specify both counts then also create new semaphores there with the new count. If \
             the command fails or times out, its changes remain, and you can run it again for the rest. If the semaphores \
-            have different limits, select one with --replacing: `--permits 7 --replacing 7` only removes reservations, and \
+            have different limits, select one with --replacing: `--permits 7 --replacing 7` abandons an update from 7, and \
             `--permits 7 --replacing 3` also raises those that have always had 3.
 
             If the wait times out, that path is unchanged and the exit status is 124. The timeout includes connecting to a \

@@ -54,8 +54,9 @@ package struct SemaphoreTree: Sendable {
         let isCreated = try await client.exists(root) == nil ? try await client.createIfMissing(root) : false
         let acl = contents.records.contains(node) ? [.open] : try await client.inheritableACL(of: root)
         let inherited = try await PermitChanges.inherited(by: root, client)
-        // The records further down take precedence, so they must agree.
-        for node in Set(contents.records + [node]) {
+        // The records further down take precedence, so they must agree. Writing them first ensures that they have all
+        // entries of their ancestors, even if this loop is interrupted.
+        for node in Set(contents.records + [node]).sorted(by: { $0.string.utf8.count > $1.string.utf8.count }) {
             try await client.update(node, acl: acl) { data in
                 guard var changes = data.map({ PermitChanges($0) }) ?? inherited else {
                     throw ZooKeeperError(

@@ -1,8 +1,8 @@
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperTestKit
 
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 
 @Suite(.lightweight) struct SemaphoreTreeTests {
@@ -39,6 +39,24 @@ import ZooKeeperTestKit
                 let stored = try await client.semaphore("/t/eu/\(permits)", permits: permits, replacing: previous)
                     .withPermits { try await client.queue(of: $0.path).permits }
                 #expect(stored == permits)
+            }
+        }
+    }
+
+    @Test func interruptedChangeCanBeReversedFurtherDown() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            func change(_ path: String, to permits: Int, from previous: Int) async throws {
+                let tree = try SemaphoreTree(NodePath(path), client: client)
+                _ = try await tree.recordChange(to: permits, replacing: [previous], in: tree.search())
+            }
+            // With several paths, the result does not depend on their hash values.
+            for root in (1...10).map({ "/t\($0)" }) {
+                try await change("\(root)/eu", to: 10, from: 20)
+                interceptor.setRule { if case .set = $0 { .reject(.notAuthorized) } else { .forward } }
+                await expect(.notAuthorized) { try await change(root, to: 3, from: 7) }
+                interceptor.resume()
+                try await change("\(root)/eu", to: 7, from: 3)
+                #expect(try await PermitChanges.inherited(by: NodePath("\(root)/eu/a"), client).replaced[7] != 3)
             }
         }
     }
