@@ -12,12 +12,16 @@ import ZooKeeperTestKit
             let second = Task { try await lock.acquire() }
             try await waitForChildren(of: lock, count: 2)
             let seen = Recorder<Int>()
+            let (positions, listed) = AsyncStream.makeStream(of: Void.self)
             let third = Task {
-                try await lock.acquire(onPosition: { position in
+                defer { listed.finish() }
+                return try await lock.acquire(onPosition: { position in
                     seen.append(position.ahead)
+                    listed.finish()
                 })
             }
-            try await waitForChildren(of: lock, count: 3)
+            // The znode exists before its contender has listed the queue.
+            for await _ in positions {}
             await first.release()
             await (try await second.value).release()
             let lease = try await third.value
