@@ -6,6 +6,11 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 @Suite(.lightweight) struct SemaphoreTreeTests {
+    private func change(_ path: String, to permits: Int, from previous: Int, _ client: ZooKeeperClient) async throws {
+        let tree = try SemaphoreTree(NodePath(path), client: client)
+        _ = try await tree.recordChange(to: permits, replacing: [previous], in: tree.search())
+    }
+
     @Test(arguments: [3, 9]) func missingSemaphoreFollowsTheLatestChangeAboveIt(permits: Int) async throws {
         try await MemoryEnsemble().with { client in
             func created(_ name: String, replacing previous: Int = 7) async throws -> Int? {
@@ -13,17 +18,13 @@ import ZooKeeperTestKit
                     try await client.queue(of: $0.path).permits
                 }
             }
-            func change(_ path: String, to permits: Int, from previous: Int) async throws {
-                let tree = try SemaphoreTree(NodePath(path), client: client)
-                _ = try await tree.recordChange(to: permits, replacing: [previous], in: tree.search())
-            }
             var counts = [try await created("before")]
-            try await change("/t", to: permits, from: 7)
+            try await change("/t", to: permits, from: 7, client)
             counts += try await [created("changed"), created("other", replacing: 20)]
-            try await change("/t/eu", to: 7, from: permits)
-            try await change("/t", to: 10, from: 20)
+            try await change("/t/eu", to: 7, from: permits, client)
+            try await change("/t", to: 10, from: 20, client)
             counts.append(try await created("restored"))
-            try await change("/t", to: permits, from: 7)
+            try await change("/t", to: permits, from: 7, client)
             counts += try await [created("all"), created("before")]
             #expect(counts == [7, permits, 20, 7, permits, 7])
         }
@@ -32,8 +33,7 @@ import ZooKeeperTestKit
     @Test(arguments: ["/t", "/t/eu"]) func changeOfOneLimitKeepsTheChangeOfAnother(parent: String) async throws {
         try await MemoryEnsemble().with { client in
             for (path, permits, previous) in [("/t", 3, 7), (parent, 7, 20)] {
-                let tree = try SemaphoreTree(NodePath(path), client: client)
-                _ = try await tree.recordChange(to: permits, replacing: [previous], in: tree.search())
+                try await change(path, to: permits, from: previous, client)
             }
             for (permits, previous) in [(3, 7), (7, 20)] {
                 let stored = try await client.semaphore("/t/eu/\(permits)", permits: permits, replacing: previous)
@@ -45,17 +45,13 @@ import ZooKeeperTestKit
 
     @Test func interruptedChangeCanBeReversedFurtherDown() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
-            func change(_ path: String, to permits: Int, from previous: Int) async throws {
-                let tree = try SemaphoreTree(NodePath(path), client: client)
-                _ = try await tree.recordChange(to: permits, replacing: [previous], in: tree.search())
-            }
             // With several paths, the result does not depend on their hash values.
             for root in (1...10).map({ "/t\($0)" }) {
-                try await change("\(root)/eu", to: 10, from: 20)
+                try await change("\(root)/eu", to: 10, from: 20, client)
                 interceptor.setRule { if case .set = $0 { .reject(.notAuthorized) } else { .forward } }
-                await expect(.notAuthorized) { try await change(root, to: 3, from: 7) }
+                await expect(.notAuthorized) { try await change(root, to: 3, from: 7, client) }
                 interceptor.resume()
-                try await change("\(root)/eu", to: 7, from: 3)
+                try await change("\(root)/eu", to: 7, from: 3, client)
                 #expect(try await PermitChanges.inherited(by: NodePath("\(root)/eu/a"), client).replaced[7] != 3)
             }
         }
@@ -65,8 +61,7 @@ import ZooKeeperTestKit
         try await MemoryEnsemble().with { client in
             let semaphore = try client.semaphore("/t/a", permits: 3, replacing: 7)
             try await semaphore.withPermits { _ in }
-            let tree = try SemaphoreTree(NodePath("/t"), client: client)
-            _ = try await tree.recordChange(to: 3, replacing: [7], in: tree.search())
+            try await change("/t", to: 3, from: 7, client)
             try await client.changePermits(of: "/t/a", to: 3)
             try await client.delete("/t/a")
             // The semaphore uses the number that it has read for one second.
@@ -82,8 +77,7 @@ import ZooKeeperTestKit
             try await client.createIfMissing("/t/%permits", data: Array(text.replacing(":1,", with: ":2,").utf8))
             #expect(try await PermitChanges.inherited(by: NodePath("/t/a"), client).replaced.isEmpty)
             await expect(.invalidArgument) {
-                let tree = try SemaphoreTree(NodePath("/t"), client: client)
-                _ = try await tree.recordChange(to: 3, replacing: [7], in: tree.search())
+                try await change("/t", to: 3, from: 7, client)
             }
         }
     }
