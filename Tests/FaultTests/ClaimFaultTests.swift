@@ -10,8 +10,7 @@ extension FaultTests {
     @Suite(.startsServers, .serialized) struct Claims {
         /// Drops the k-th reply in the k-th claim cycle, until a cycle has fewer than k replies. One of the two claimed
         /// items was left unfinished by a previous owner.
-        @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
-        func `Dropping any reply in a claim cycle neither leaks znodes nor miscounts attempts`() async throws {
+        @Test func `Dropping any reply in a claim cycle neither leaks znodes nor miscounts attempts`() async throws {
             try await TestServer.withLongSessions { server, direct in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(direct.with(servers: proxy.connectString)) { client in
@@ -23,6 +22,8 @@ extension FaultTests {
                                 while true {
                                     let left = try await others.claim(["a"], upTo: 1)
                                     await left.release(cleanly: false)
+                                    // A release returns after a second even if the server has not responded.
+                                    try await waitForChildren(of: NodePath("/jobs/claims"), direct, count: 0)
                                     let drop = await proxy.dropReply(lost + 1, to: opcode)
                                     let batch = try await jobs.claim(["a", "b", "c"], upTo: 2)
                                     #expect(batch.items.map(\.id) == ["a", "b"])
@@ -185,9 +186,7 @@ extension FaultTests {
 
         /// With a round trip of 0.5 s, claiming 50 items sequentially would take 25 s. The CPU time for 50 items is
         /// negligible by comparison.
-        @Test(.toleratesSchedulingDelay(upTo: .milliseconds(10))) func `Fifty items take about one round trip`()
-            async throws
-        {
+        @Test func `Fifty items take about one round trip`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(.quiet(proxy.connectString)) { client in

@@ -175,7 +175,7 @@ extension FaultTests {
                     try await client.updateServers(direct.configuration.servers)
                     await client.close()
                     try await direct.sync()
-                    #expect(try await direct.exists(node) == nil)
+                    #expect(try await direct.exists(node) == nil, .timing)
                 }
             }
         }

@@ -31,7 +31,7 @@ extension FaultTests {
                         }
                     }
                     for client in clients { await client.close() }
-                    #expect(grants.value >= 10, "about 33 grants are possible")
+                    #expect(grants.value >= 10, .timing("about 33 grants are possible"))
                 }
             }
         }
@@ -56,7 +56,7 @@ extension FaultTests {
                         }
                     }
                 }
-                #expect(finished.value >= 10, "about 33 bodies are possible")
+                #expect(finished.value >= 10, .timing("about 33 bodies are possible"))
             }
         }
 
@@ -70,7 +70,8 @@ extension FaultTests {
                         #expect(try await poller.lock("/lock").tryAcquire() == nil)
                         await partitionable.delay(.milliseconds(500), from: leader, to: follower)
                         await held.release()
-                        try #require(try await poller.exists(held.node) != nil, "the follower should be lagging")
+                        try #require(
+                            try await poller.exists(held.node) != nil, .timing("the follower should be lagging"))
                         #expect(try await poller.lock("/lock").withLockIfAvailable { _ in true } == true)
                     }
                 }

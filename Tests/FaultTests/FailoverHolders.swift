@@ -33,7 +33,7 @@ struct FailoverHolders {
         _ names: NameRecords, count: Int = 2, test: String = #function, _ body: (Self) async throws -> Void
     ) async throws {
         var holders = Self()
-        await #expect(throws: Never.self) {
+        do {
             for number in 0..<count {
                 try await holders.add(number, names)
                 // Spread the heartbeats over their interval.
@@ -48,7 +48,9 @@ struct FailoverHolders {
             sampler.cancel()
             let held = holders.leases.count(where: \.isHeld)
             print("\(test): \(held) of \(count) held; least remaining lease \(await sampler.value.milliseconds) ms")
-            #expect(held == count, "\(holders.log.all)")
+            #expect(held == count, .timing("\(holders.log.all)"))
+        } catch {
+            Issue.record(error)
         }
         for lease in holders.leases { await lease.release() }
         for client in holders.clients { await client.close() }
@@ -67,8 +69,8 @@ struct FailoverHolders {
     /// Waits until each lease has been extended or lost. No event reports an extension.
     func waitForRenewal() async throws {
         for (lease, end) in zip(leases, leases.map(\.validUntil)) {
-            while lease.isHeld, lease.validUntil < end + .milliseconds(500) {
-                try await Task.sleep(for: .milliseconds(20))
+            try await waitUntil(every: .milliseconds(20)) {
+                !lease.isHeld || lease.validUntil >= end + .milliseconds(500)
             }
         }
     }

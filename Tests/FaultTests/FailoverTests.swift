@@ -86,7 +86,7 @@ extension FaultTests {
                         try await Task.sleep(for: .seconds(2.25))
                         await proxy.pass()
                         try await holders.waitForRenewal()
-                        #expect((1...8).contains(proxy.counters.connections - earlier))
+                        #expect((1...8).contains(proxy.counters.connections - earlier), .timing)
                     }
                 }
             }
@@ -105,7 +105,7 @@ extension FaultTests {
                     try await Task.sleep(for: .seconds(3))
                     try server.resume()
                     #expect(try await write.dataLength == 900_000)
-                    #expect(client.keeper.currentSession?.epoch == 1)
+                    #expect(client.keeper.currentSession?.epoch == 1, .timing)
                 }
             }
         }
@@ -148,7 +148,7 @@ extension FaultTests {
                         _ = batch.take()
                         _ = await first(of: states) { $0 == .suspended }
                         let session = try #require(client.keeper.currentSession)
-                        #expect(session.transport.network?.departure?.reason == .stalled)
+                        #expect(session.transport.network?.departure?.reason == .stalled, .timing)
                     }
                 }
             }
@@ -206,8 +206,8 @@ extension FaultTests {
                     for _ in 0..<2 { try await holders.waitForRenewal() }
                     let probes = holders.clients.map { $0.keeper.failover.closedProbeCount }
                     print("\(count) clients opened \(probes.reduce(0, +)) probes during a pause of \(pause) s")
-                    #expect(probes.max() == 1)
-                    #expect(holders.clients.allSatisfy { $0.keeper.currentSession?.epoch == 1 })
+                    #expect(probes.max() == 1, .timing)
+                    #expect(holders.clients.allSatisfy { $0.keeper.currentSession?.epoch == 1 }, .timing)
                 }
             }
         }
@@ -223,7 +223,7 @@ extension FaultTests {
                         await proxy.cut()
                         _ = await first(of: states) { $0 == .suspended }
                         let validUntil = try await client.lock("/lock").withLock { $0.validUntil }
-                        #expect(validUntil > cut + client.sessionTimeout)
+                        #expect(validUntil > cut + client.sessionTimeout, .timing)
                     }
                 }
             }
@@ -240,7 +240,7 @@ extension FaultTests {
                 for _ in 0..<2 { try await holders.waitForRenewal() }
                 await flushLog()
                 let moves = holders.log.all.filter { $0.hasPrefix("warning moved the session") && $0.contains(faulty) }
-                #expect(moves.count == holders.clients.count, "\(holders.log.all)")
+                #expect(moves.count == holders.clients.count, .timing("\(holders.log.all)"))
             }
         }
 

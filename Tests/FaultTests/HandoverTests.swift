@@ -28,31 +28,31 @@ extension FaultTests {
         }
 
         @Test(arguments: [LockKind.lock, .twoLocks]) func lockHandoverTakesOneRoundTrip(kind: LockKind) async throws {
-            #expect(try await roundTrips(Array(repeating: kind, count: 5)) == [1, 1, 1, 1])
+            #expect(try await roundTrips(Array(repeating: kind, count: 5)) == [1, 1, 1, 1], .timing)
         }
 
         /// The first holder did not wait, so it does not record its name in the parent znode. The third contender
         /// therefore lists the queue, unless the second contender's record arrives first.
         @Test func withZeroHoldTimeOnlySecondHandoverMayTakeTwoRoundTrips() async throws {
             var counts = try await roundTrips(Array(repeating: .lock, count: 7), hold: .zero)
-            #expect(counts.remove(at: 1) <= 2)
-            #expect(counts == [1, 1, 1, 1, 1])
+            #expect(counts.remove(at: 1) <= 2, .timing)
+            #expect(counts == [1, 1, 1, 1, 1], .timing)
         }
 
         /// A writer may downgrade to a reader, and readers may release in any order.
         @Test func writerListsQueueUnlessWaitingForSingleReader() async throws {
-            #expect(try await roundTrips([.write, .read, .write, .read]) == [1, 2, 1])
-            #expect(try await roundTrips([.read, .write]) == [1])
-            #expect(try await roundTrips([.write, .write]) == [2])
+            #expect(try await roundTrips([.write, .read, .write, .read]) == [1, 2, 1], .timing)
+            #expect(try await roundTrips([.read, .write]) == [1], .timing)
+            #expect(try await roundTrips([.write, .write]) == [2], .timing)
         }
 
         @Test func permitHandoverTakesTwoRoundTrips() async throws {
-            #expect(try await roundTrips([.permit, .permit]) == [2])
+            #expect(try await roundTrips([.permit, .permit]) == [2], .timing)
         }
 
         @Test func afterLongWaitOnlyNextLockWaiterSkipsQuorumWrite() async throws {
-            #expect(try await roundTrips([.lock, .lock, .lock], outlastingLeases: true) == [1, 2])
-            #expect(try await roundTrips([.write, .read], outlastingLeases: true) == [2])
+            #expect(try await roundTrips([.lock, .lock, .lock], outlastingLeases: true) == [1, 2], .timing)
+            #expect(try await roundTrips([.write, .read], outlastingLeases: true) == [2], .timing)
         }
 
         /// Queues the contenders, each with its own client, and lets them hold the lock in turn.

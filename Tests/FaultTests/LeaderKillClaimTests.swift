@@ -47,8 +47,8 @@ extension FaultTests {
                     }
                     // Run in the same task group as the workers, so that a worker's failure also cancels this task.
                     group.addTask {
-                        while await store.finished.count < Self.items.count / 4 {
-                            try await Task.sleep(for: .milliseconds(10))
+                        try await waitUntil(every: .milliseconds(10)) {
+                            await store.finished.count >= Self.items.count / 4
                         }
                         try await ensemble.leader().kill()
                     }

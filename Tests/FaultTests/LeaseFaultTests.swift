@@ -60,7 +60,7 @@ extension FaultTests {
                         #expect(granted.value == 0, "the lock was granted through a partitioned follower")
                         await partitionable.heal()
                         let lease = try await waiter.value
-                        #expect(lease.isHeld)
+                        #expect(lease.isHeld, .timing)
                         #expect(lease.fencingToken > held.fencingToken)
                         try await lease.proveHeld()
                         await lease.release()
@@ -84,8 +84,7 @@ extension FaultTests {
         }
 
         // After the outage, the rest of the tolerance must cover the reconnect and its first heartbeat.
-        @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
-        func `A lease survives and reports a disconnect within the tolerance`() async throws {
+        @Test func `A lease survives and reports a disconnect within the tolerance`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     let timeout = Duration.seconds(6)
@@ -96,19 +95,19 @@ extension FaultTests {
                             try await untilConfirmed(lease, sessionTimeout: timeout)
                             await proxy.refuse()
                             await proxy.cut()
-                            #expect(await events.next() == .suspended)
+                            #expect(await events.next() == .suspended, .timing)
                             try await Task.sleep(for: timeout / 5)
-                            #expect(lease.isHeld)
+                            #expect(lease.isHeld, .timing)
                             await proxy.accept()
-                            #expect(await events.next() == .restored)
+                            #expect(await events.next() == .restored, .timing)
                             // After another half timeout, the lease from before the outage would have expired.
                             try await Task.sleep(for: timeout / 2)
                             try await lease.proveHeld()
-                            #expect(!Task.isCancelled)
+                            #expect(!Task.isCancelled, .timing)
                             return 42
                         }
                         #expect(value == 42)
-                        #expect(client.sessionID == session)
+                        #expect(client.sessionID == session, .timing)
                     }
                 }
             }
@@ -125,17 +124,17 @@ extension FaultTests {
                         let start = ContinuousClock.now
                         await proxy.refuse()
                         await proxy.cut()
-                        #expect(await events.next() == .suspended)
-                        #expect(await events.next() == .lost(.leaseExpired))
+                        #expect(await events.next() == .suspended, .timing)
+                        #expect(await events.next() == .lost(.leaseExpired), .timing)
                         let outage = ContinuousClock.now - start
                         print("without a connection the lease lasted \(outage / timeout) of the session timeout")
                         // The lease lasts between 1/3 of the timeout, after a long hold, and 3/4 at best.
-                        #expect(outage > timeout / 5 && outage < timeout * 0.75)
+                        #expect(outage > timeout / 5 && outage < timeout * 0.75, .timing)
                         #expect(throws: LockError.self) { try lease.checkHeld() }
                         await proxy.pass()
                         await lease.release()
                         // The session is still alive; only its lease has expired.
-                        #expect(try await client.lock("/lock").acquire(timeout: .seconds(10)).isHeld)
+                        #expect(try await client.lock("/lock").acquire(timeout: .seconds(10)).isHeld, .timing)
                     }
                 }
             }
@@ -162,9 +161,10 @@ extension FaultTests {
                         group.addTask {
                             try await lock.withLock { lease in
                                 #expect(inside.add() == 1)
+                                defer { inside.add(-1) }
+                                #expect(grants.all.allSatisfy { $0.token < lease.fencingToken })
                                 grants.append((rank, lease.fencingToken))
                                 try await Task.sleep(for: .milliseconds(50))
-                                inside.add(-1)
                             }
                         }
                         try await waitForChildren(of: lock.path, clients[0], count: rank + 1)
@@ -176,7 +176,6 @@ extension FaultTests {
                     try await group.waitForAll()
                 }
                 #expect(grants.all.map(\.rank) == Array(1..<clients.count))
-                #expect(grants.all.map(\.token) == grants.all.map(\.token).sorted())
                 for client in clients { await client.close() }
             }
         }
@@ -215,7 +214,8 @@ extension FaultTests {
                                             print("lost: \(reason)")
                                             lost.add()
                                         } catch {
-                                            return #expect(Bool(false), "\(error)")
+                                            Issue.record(error)
+                                            return
                                         }
                                     }
                                 }
@@ -226,7 +226,7 @@ extension FaultTests {
                         print(
                             "\(granted.value) granted, \(lost.value) lost, \(proxy.counters.connections) connections"
                         )
-                        #expect(granted.value == 100)
+                        #expect(granted.value == 100, .timing)
                         #expect(order.all == order.all.sorted())
                         // Znodes that were released while disconnected are deleted in the background, so keep the
                         // clients open.

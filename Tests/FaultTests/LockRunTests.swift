@@ -43,7 +43,7 @@ extension FaultTests {
                         for try await names in direct.childrenChanges(of: path) where names.isEmpty { break }
                         // The observer is also notified of the last deletion, but not necessarily at the same time as
                         // this test.
-                        while recorder.liveNodeCount > 0 { try await Task.sleep(for: .milliseconds(5)) }
+                        try await waitUntil { recorder.liveNodeCount == 0 }
                         observing.cancel()
                         _ = await observing.result
                         for client in clients { await client.close() }

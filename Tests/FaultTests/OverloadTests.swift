@@ -43,7 +43,7 @@ extension FaultTests {
                             }
                         }
                         #expect(finished.value == 2_000)
-                        #expect(lease.isHeld)
+                        #expect(lease.isHeld, .timing)
                         await lease.release()
                     }
                 }

@@ -203,9 +203,14 @@ extension FaultTests {
                 let ensemble = partitionable.ensemble
                 let leader = try await ensemble.leader()
                 let follower = try #require(try await ensemble.followers().first)
-                try await timing("Recovering from a dropped connection between the leader and a follower") {
-                    await partitionable.cut(between: leader, and: follower)
-                    while try await ensemble.followers().count < 2 { await Task.yield() }
+                try await ZooKeeperClient.with(.quiet(follower.connectString)) { client in
+                    let states = client.states
+                    try await timing("Recovering from a dropped connection between the leader and a follower") {
+                        await partitionable.cut(between: leader, and: follower)
+                        // A follower that loses its leader disconnects its clients.
+                        _ = try await within(.seconds(60)) { await first(of: states) { $0 == .suspended } }
+                        try await waitUntil(every: .milliseconds(20)) { try await ensemble.followers().count == 2 }
+                    }
                 }
                 _ = try await ZooKeeperClient.with(.quiet(follower.connectString)) { client in
                     try await client.create(NodePath("/written"))

@@ -21,6 +21,12 @@ extension FaultTests {
             configuration.tickTime = .milliseconds(500)
             configuration.syncLimit = 20
             let recorder = LockHistory.Recorder()
+            // Check safety even if a round throws, because the test may then be repeated with a new history.
+            defer {
+                var checker = HistoryChecker()
+                checker.rules.subtract([.orphanNode, .stuckWaiter, .lateCancellation])
+                #expect(checker.verdict(on: recorder.history).violations == [])
+            }
             try await PartitionableEnsemble.with(configuration: configuration) { partitionable in
                 let leader = try await partitionable.ensemble.leader()
                 let follower = try #require(try await partitionable.ensemble.followers().first)
@@ -54,10 +60,10 @@ extension FaultTests {
             checker.rules.remove(.orphanNode)
             let verdict = checker.verdict(on: recorder.history)
             print(verdict)
-            #expect(verdict.isClean)
+            #expect(verdict.isClean, .timing)
             #expect(verdict.grants == 2 * rounds)
-            #expect(verdict.margins.count == rounds)
-            #expect(verdict.margins.allSatisfy { $0.duration > .zero })
+            #expect(verdict.margins.count == rounds, .timing)
+            #expect(verdict.margins.allSatisfy { $0.duration > .zero }, .timing)
         }
 
         /// Lets `holder` acquire the lock and `other` wait for it, then isolates the holder's follower.

@@ -36,7 +36,7 @@ extension FaultTests {
                 }
                 try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                     let path = try NodePath("/token")
-                    while try await client.exists(path) == nil { try await Task.sleep(for: .milliseconds(20)) }
+                    try await waitUntil(every: .milliseconds(20)) { try await client.exists(path) != nil }
                     let written = String(decoding: try await client.get(path).data, as: UTF8.self)
                     let token = try #require(Int64(written))
                     let lease = try await client.lock("/lock").acquire(timeout: .seconds(30))

@@ -26,7 +26,7 @@ package struct ConcurrencyLimit: TestTrait, SuiteTrait, TestScoping {
         guard testCase != nil else { return try await function() }
         await semaphore.acquire(weight)
         defer { semaphore.release(weight) }
-        if !hasOwnThread { await waitUntilTasksRunPromptly() }
+        if !hasOwnThread { try await waitUntilTasksRunPromptly(within: limit) }
         try await withoutActuallyEscaping(function) { function in
             // Record the issue immediately. A test that ignores cancellation never finishes, and would otherwise block
             // the tests queued behind it with no explanation.
@@ -69,12 +69,10 @@ extension Trait where Self == ConcurrencyLimit {
 /// Waits until tasks are being scheduled promptly. At the start of a test run, hundreds of CPU-bound tests are queued
 /// on the cooperative thread pool. A test whose task waits there for seconds would lose its leases and see its requests
 /// time out.
-private func waitUntilTasksRunPromptly() async {
-    var due = ContinuousClock.now
-    repeat {
-        due = .now
-        await Task.yield()
-    } while ContinuousClock.now - due > .milliseconds(50)
+private func waitUntilTasksRunPromptly(within limit: Duration) async throws {
+    try await waitUntil(within: limit) {
+        await ContinuousClock().measure { await Task.yield() } <= .milliseconds(50)
+    }
 }
 
 extension WeightedSemaphore {

@@ -4,12 +4,17 @@ import _ZooKeeperMutex
 
 /// A trait for timing-sensitive tests, which are expected to pass only when threads and tasks are scheduled promptly.
 ///
-/// If the test fails while the scheduling delay exceeded the limit, the failure reflects the machine's load rather than
-/// the code. The failure is then printed and recorded as a known issue, and the test is retried. The last attempt
-/// counts regardless of the delay.
+/// After a scheduling delay above the limit, the trait excuses lateness: expectations with the comment `.timing`,
+/// timeouts, and expired leases or sessions. It records them as known issues and repeats the test. Any other issue fails
+/// the test without a further attempt, because a stall is also when races appear. The last attempt excuses nothing.
 package struct SchedulingDelayTolerance: TestTrait, SuiteTrait, TestScoping {
-    fileprivate let limit: Duration
+    private let limit: Duration
+    private let report: @Sendable (String) -> Void
     private static let attempts = 6
+
+    package init(limit: Duration, report: @escaping @Sendable (String) -> Void = { print($0) }) {
+        (self.limit, self.report) = (limit, report)
+    }
 
     package var isRecursive: Bool { true }
 
@@ -19,23 +24,20 @@ package struct SchedulingDelayTolerance: TestTrait, SuiteTrait, TestScoping {
         // Apply the trait to each test case, not to the enclosing suite.
         guard testCase != nil else { return try await function() }
         for attempt in 1..<Self.attempts {
-            let (monitor, excused) = (SchedulingDelayMonitor(), Counter())
+            let (monitor, excused, failures) = (SchedulingDelayMonitor(), Counter(), Counter())
+            defer { monitor.stop() }
             try await withKnownIssue("scheduling delay exceeded the limit", isIntermittent: true) {
                 try await function()
-            } matching: { _ in
-                let worst = monitor.worst
-                guard worst > limit else {
-                    print("\(test.name) failed, although the longest scheduling delay was only \(worst)")
-                    return false
-                }
-                excused.add()
-                return true
+            } matching: { issue in
+                let isExcused = issue.canResultFromLateness && monitor.worst > limit
+                (isExcused ? excused : failures).add()
+                if !isExcused { report("\(test.name) failed; the longest scheduling delay was \(monitor.worst)") }
+                return isExcused
             }
-            monitor.stop()
-            guard excused.value > 0 else { return }
-            print(
-                "\(test.name): attempt \(attempt) is inconclusive; the scheduling delay was \(monitor.worst),",
-                "but the test tolerates only \(limit)")
+            guard excused.value > 0, failures.value == 0 else { return }
+            report(
+                "\(test.name): attempt \(attempt) is inconclusive; the scheduling delay was \(monitor.worst), "
+                    + "but the test tolerates only \(limit)")
         }
         try await function()
     }

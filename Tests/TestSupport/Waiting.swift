@@ -24,16 +24,18 @@ package func waitForChildren(of path: NodePath, _ client: ZooKeeperClient, count
 package func waitForChildren(
     of path: NodePath, _ client: ZooKeeperClient, _ isEnough: (_ count: Int) -> Bool
 ) async throws {
-    while true {
+    // Only an error causes polling, because a successful listing sets a watch.
+    try await waitUntil(within: .seconds(900), every: .milliseconds(1)) {
         do throws(ZooKeeperError) {
-            let (names, watch) = try await client.childrenAndWatch(path)
-            if isEnough(names.count) { return }
-            _ = try await watch.event()
+            while true {
+                let (names, watch) = try await client.childrenAndWatch(path)
+                if isEnough(names.count) { return true }
+                _ = try await watch.event()
+            }
         } catch {
             guard error.code == .noNode || error.isRetriable else { throw error }
             // The server deletes a container once it is empty.
-            if error.code == .noNode, isEnough(0) { return }
-            await Task.yield()
+            return error.code == .noNode && isEnough(0)
         }
     }
 }
@@ -51,7 +53,7 @@ package func expectNoChildren(
         try await within(limit) { try await waitForChildren(of: path, client, count: 0) }
     } catch is TimeLimitExceeded {
         let names = try await client.children(path)
-        Issue.record("znodes were left behind: \(names)", sourceLocation: sourceLocation)
+        Issue.record(.timing("znodes were left behind: \(names)"), sourceLocation: sourceLocation)
     }
 }
 

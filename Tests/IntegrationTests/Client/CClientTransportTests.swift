@@ -104,7 +104,7 @@ struct CClientTransportTests {
         try await connect { silent in [silent.connectString, server.connectString] }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func unresponsiveServerIsDroppedWhenHostsChange() async throws {
+    @Test func unresponsiveServerIsDroppedWhenHostsChange() async throws {
         let server = try await SharedServer.server.value
         try await connect { silent in
             [silent.connectString]
@@ -140,8 +140,8 @@ struct CClientTransportTests {
             }
             try await change(silent, transport)
             await isConnected.value()
-            #expect(silent.connections == 1)
-            #expect(ContinuousClock.now - start < .seconds(5))
+            #expect(silent.connections == 1, .timing)
+            #expect(ContinuousClock.now - start < .seconds(5), .timing)
             session.end(.closed)
             await session.closed.value()
         }

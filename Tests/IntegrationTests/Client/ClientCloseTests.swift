@@ -25,7 +25,7 @@ import ZooKeeperTestKit
                     group.addTask { codes.append(await code { try await client.create(NodePath("/n\(number)")) }) }
                 }
                 // Wait until all requests are pending.
-                while pendingRequests(client) < 1000 { await Task.yield() }
+                try await waitUntil { pendingRequests(client) >= 1000 }
                 for _ in 0..<3 { group.addTask { await closeInTime(client) } }
             }
             #expect(codes.all.count == 2000)
@@ -46,7 +46,7 @@ import ZooKeeperTestKit
             async let request = code { try await client.create(NodePath("/n")) }
             async let acquire = code { try await client.lock("/lock").acquire() }
             async let event = code { _ = try await watch.event() }
-            while pendingRequests(client) < 1 { await Task.yield() }
+            try await waitUntil { pendingRequests(client) >= 1 }
             await closeInTime(client)
             #expect(await [request, acquire, event] == [.closed, .closed, .closed])
             for await state in states where state != .suspended { #expect(state == .closed) }

@@ -48,9 +48,7 @@ import ZooKeeperTestKit
                     transaction.check(.root)
                     return try await client.commit(transaction)
                 }
-                while bridge.requestsInFlight < 3, !Task.isCancelled {
-                    await Task.yield()
-                }
+                try await waitUntil { bridge.requestsInFlight >= 3 }
                 try await server.kill()
                 #expect(await write?.code == .connectionLost)
                 #expect(await write?.outcomeIsUnknown == true)

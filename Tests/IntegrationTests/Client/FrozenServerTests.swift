@@ -17,7 +17,7 @@ import ZooKeeperTestKit
                 if reconnects { await proxy.cut() }
                 await proxy.thaw()
                 #expect(try await client.exists(path) == nil)
-                try await Secure.eventually { session.core.withLock { $0.requests.count == 0 } }
+                try await waitUntil(within: .seconds(30)) { session.core.withLock { $0.requests.count == 0 } }
             }
         }
     }

@@ -24,13 +24,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func prolongedOutageIsLoggedOnceAndReportedInErrors()
-        async throws
-    {
+    @Test func prolongedOutageIsLoggedOnceAndReportedInErrors() async throws {
         let lines = Recorder<String>()
         var configuration = ZooKeeperClient.Configuration(servers: "127.0.0.1:1", behaviorVersion: testedBehavior)
             .logging(to: lines)
-        (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(3), .seconds(3))
+        (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(6), .seconds(6))
         let client = try ZooKeeperClient(configuration)
         async let read = #expect(throws: ZooKeeperError.self) { try await client.get(.root) }
         let connect = await #expect(throws: ZooKeeperError.self) { try await client.keeper.firstConnection() }

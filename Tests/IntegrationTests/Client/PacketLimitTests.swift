@@ -29,8 +29,8 @@ import ZooKeeperTestKit
             let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: .seconds(15)) }
             let head = Holder(
                 node: try lock.path.appending("_c_01234567-0123-0123-0123-0123456789ab-lock-0000000000"), owner: nil)
-            #expect(error == .timedOut(lock.path, ahead: 20_000, holder: head))
-            #expect(try await client.exists(lock.path)?.numChildren == 20_000)
+            #expect(error == .timedOut(lock.path, ahead: 20_000, holder: head), .timing)
+            try await waitUntil { try await client.exists(lock.path)?.numChildren == 20_000 }
             #expect(client.sessionID == session)
             await client.close()
         }
@@ -87,7 +87,7 @@ import ZooKeeperTestKit
                 for watch in watches { try await client.create(watch.path) }
                 for watch in watches { #expect(try await watch.event().kind == .created) }
                 // Wait for the collector task, which may lag behind the state changes.
-                while states.all.count < 3 { try await Task.sleep(for: .milliseconds(5)) }
+                try await waitUntil { states.all.count >= 3 }
                 #expect(states.all == [.connected, .suspended, .connected])
                 // Watches that have fired no longer count towards the limit.
                 try await client.delete(watches[0].path)

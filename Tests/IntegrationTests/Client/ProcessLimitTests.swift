@@ -35,14 +35,10 @@ import ZooKeeperTestKit
                 alone.keeper.currentSession?.transport.network?.refreshTargets(
                     [ServerTarget("127.0.0.2:1")], pendingNames: [])
                 // The transport sets the option on its event loop.
-                while ProcessLimitTests.userTimeouts(toPort: peer.port) == [0] {
-                    try await Task.sleep(for: .milliseconds(5))
-                }
+                try await waitUntil { ProcessLimitTests.userTimeouts(toPort: peer.port) != [0] }
                 #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000])
                 let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
-                while ProcessLimitTests.userTimeouts(toPort: peer.port).contains(0) {
-                    try await Task.sleep(for: .milliseconds(5))
-                }
+                try await waitUntil { !ProcessLimitTests.userTimeouts(toPort: peer.port).contains(0) }
                 #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000, 50_000])
                 async let closing: Void = alone.close()
                 await other.close()
@@ -58,9 +54,7 @@ import ZooKeeperTestKit
                 try await ZooKeeperClient.with(.quiet(servers, sessionTimeout: .seconds(8))) { client in
                     // No event reports a change of the option.
                     func waitForTimeout(_ milliseconds: Int32) async throws {
-                        while ProcessLimitTests.userTimeouts(toPort: server.port) != [milliseconds] {
-                            try await Task.sleep(for: .milliseconds(5))
-                        }
+                        try await waitUntil { ProcessLimitTests.userTimeouts(toPort: server.port) == [milliseconds] }
                     }
                     try await waitForTimeout(1000)
                     try server.pause()

@@ -41,8 +41,8 @@ import ZooKeeperTestKit
             _ = try await $0.set(Chroot().configPath, data: Array("server.1=127.0.0.1:2:3;0.0.0.0:\(port)".utf8))
         }
         try await within(.seconds(120)) {
-            while client.keeper.currentSession?.transport.network?.hosts.contains("127.0.0.1:\(port)") != true {
-                try await Task.sleep(for: .milliseconds(10))
+            try await waitUntil(every: .milliseconds(10)) {
+                client.keeper.currentSession?.transport.network?.hosts.contains("127.0.0.1:\(port)") == true
             }
         }
     }

@@ -36,11 +36,7 @@ struct ResourceTests {
                         #expect(client == nil)
                         // Cancel at a different stage of connecting in each round.
                         let connecting = Task { try await ZooKeeperClient.connect(configuration) }
-                        // Avoid `Task.sleep`, because the descriptors that Dispatch opens for its first timer would be
-                        // counted.
-                        let pause = Promise<Void>()
-                        TimerThread.shared.schedule(at: .now + .microseconds(number * 200)) { pause.resolve(()) }
-                        await pause.value()
+                        try await Task.sleep(for: .microseconds(number * 200))
                         connecting.cancel()
                         _ = try? await connecting.value
                     }
@@ -51,6 +47,8 @@ struct ResourceTests {
 
     /// Expects resource usage after the last round to match the baseline taken after the first quarter of the rounds.
     static func expectNoLeaks(rounds: Int, _ round: (Int) async throws -> Void) async throws {
+        // Dispatch opens descriptors for its first timer, so use one before taking the baseline.
+        try await Task.sleep(for: .milliseconds(50))
         var (descriptors, memory): ([String], Int) = ([], 0)
         let sockets = OwnProcess.descriptors.count { $0 == "socket" }
         for number in 0..<rounds {
@@ -58,13 +56,13 @@ struct ResourceTests {
             // By this round, one-time initialization is complete and the allocator has warmed up.
             guard number == rounds / 4 else { continue }
             await expectOnlySharedThreads()
-            await until { OwnProcess.descriptors.count { $0 == "socket" } <= sockets }
+            try? await waitUntil(within: .seconds(60)) { OwnProcess.descriptors.count { $0 == "socket" } <= sockets }
             (descriptors, memory) = (OwnProcess.descriptors, OwnProcess.residentKibibytes)
         }
         await expectOnlySharedThreads()
         // A fake peer closes its socket only after it has seen the client close.
         var open: [String] = []
-        await until {
+        try? await waitUntil(within: .seconds(60)) {
             open = OwnProcess.descriptors
             return open == descriptors
         }
@@ -80,16 +78,11 @@ struct ResourceTests {
         // client has closed.
         var threads: [String] = []
         let expected = [SelectedTransport.isNIO ? "zk-nio" : "zk-io", "zk-timer"]
-        await until {
+        try? await waitUntil(within: .seconds(60)) {
             threads = OwnProcess.ownThreads
             return threads == expected
         }
         #expect(threads == expected, "\(threads)")
     }
 
-    private static func until(_ condition: () -> Bool) async {
-        // The C client may take six seconds to close, and on a busy machine a thread may take as long to start.
-        let deadline = ContinuousClock.now + .seconds(60)
-        while !condition(), ContinuousClock.now < deadline { await Task.yield() }
-    }
 }

@@ -6,8 +6,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 @Suite(.startsIdleServers) struct ServerQueryTests {
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)))
-    func silentAddressIsBypassedAndReported() async throws {
+    @Test func silentAddressIsBypassedAndReported() async throws {
         let (full, unused) = (try PortReservation.any(), try PortReservation.any())
         let listener = try #require(full.listen(backlog: 0))
         defer { close(listener) }
@@ -24,7 +23,7 @@ import ZooKeeperTestKit
                 Array("srvr".utf8), to: addresses, limit: 9, deadline: .now + .seconds(60), makeEngine: { nil })
             let lists = [addresses, addresses.reversed(), [silent, refusing]]
             result.resolve(
-                (response?.text, lists.map { ServerQuery.silentAddresses(among: $0, timeout: .seconds(0.5)) }))
+                (response?.text, lists.map { ServerQuery.silentAddresses(among: $0, timeout: .seconds(2)) }))
         }
         let found = await result.value()
         #expect(found.text == "Zookeeper")

@@ -85,9 +85,7 @@ import ZooKeeperTestKit
             defer { sidecar.cancel() }
             for _ in 0..<3 {
                 try await scene.withHolder { holder, _ in
-                    while try !LockedSessionFile.hasContents(at: scene.file) {
-                        try await Task.sleep(for: .milliseconds(10))
-                    }
+                    try await waitUntil(every: .milliseconds(10)) { try LockedSessionFile.hasContents(at: scene.file) }
                     kill(holder, SIGSTOP)
                     #expect(try await zklock.run(["close-session", scene.file]).status == 124)
                     try await scene.expectHeld()
@@ -104,7 +102,7 @@ import ZooKeeperTestKit
                     kill(holder, SIGKILL)
                     _ = try await StubbornCommand.waitForExit([holder])
                     let result = try await Zklock(scene.configuration).run(["close-session", scene.file])
-                    #expect(result.status == status && StubbornCommand.isAlive(child), "\(result.error)")
+                    #expect(result.status == status && StubbornCommand.isAlive(child), .timing("\(result.error)"))
                     try await status == 0 ? scene.expectFreed() : scene.expectHeld()
                 }
             }
@@ -167,7 +165,7 @@ import ZooKeeperTestKit
             #expect(stat(scene.file, &status) == 0 && status.st_mode & 0o777 == 0o600)
             try first.write(to: URL(filePath: scene.file))
             let result = try await Zklock(scene.configuration).run(["close-session", scene.file])
-            #expect(result.status == 0 && result.output.contains("already ended"), "\(result)")
+            #expect(result.status == 0 && result.output.contains("already ended"), .timing("\(result)"))
         }
     }
 
@@ -219,10 +217,8 @@ import ZooKeeperTestKit
             let waiter = try await zklock.run(
                 run + ["-v", "/x", "--", "true"], onError: ["1 ahead": { kill($0, SIGKILL) }])
             #expect(waiter.status == 137)
-            let end = ContinuousClock.now + .seconds(60)
-            while try await scene.observer.children("/x").count > 1 {
-                try #require(.now < end)
-                try await Task.sleep(for: .milliseconds(10))
+            try await within(.seconds(60)) { [observer = scene.observer] in
+                try await waitForChildren(of: NodePath("/x"), observer) { $0 <= 1 }
             }
         }
     }

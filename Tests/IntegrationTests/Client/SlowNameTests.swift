@@ -65,11 +65,6 @@ import _ZooKeeperMutex
         await keeper.finished.value()
     }
 
-    /// Polls for a condition that no event reports.
-    private func until(_ condition: @escaping @Sendable () -> Bool) async throws {
-        try await within(.seconds(60)) { while !condition() { try await Task.sleep(for: .milliseconds(10)) } }
-    }
-
     @Test func twoSlowNamesDoNotBlockTheThird() async throws {
         try await withKeeper(records: ["b": [Self.working]]) { keeper, _, _ in try await keeper.firstConnection() }
     }
@@ -80,7 +75,7 @@ import _ZooKeeperMutex
             let session = try #require(keeper.currentSession)
             let bridge = try #require(session.transport.network)
             names.set("a", to: ["127.0.0.2:1"])
-            try await until { bridge.hosts.contains("127.0.0.2:1") }
+            try await waitUntil(within: .seconds(60)) { bridge.hosts.contains("127.0.0.2:1") }
             #expect(session.epoch == 1 && session.connectionStatus == .connected)
             let states = keeper.broadcast.states()
             bridge.suspendConnection()
@@ -92,7 +87,7 @@ import _ZooKeeperMutex
 
     @Test func errorListsPendingLookupsWhenNoNameResolves() async throws {
         try await withKeeper(connectTimeout: .seconds(1), records: [:]) { keeper, names, _ in
-            try await until { names.queries.all.count == 3 }
+            try await waitUntil(within: .seconds(60)) { names.queries.all.count == 3 }
             let error = await #expect(throws: ZooKeeperError.self) { try await keeper.firstConnection() }
             #expect(error?.code == .hostNotFound)
             for name in ["a", "b", "c"] {
@@ -103,7 +98,7 @@ import _ZooKeeperMutex
 
     @Test func errorListsPendingLookupsWhenResolvedServerIsDown() async throws {
         try await withKeeper(connectTimeout: .seconds(1), records: ["a": ["127.0.0.1:1"]]) { keeper, _, _ in
-            try await until { keeper.currentSession != nil }
+            try await waitUntil(within: .seconds(60)) { keeper.currentSession != nil }
             let error = await #expect(throws: ZooKeeperError.self) { try await keeper.firstConnection() }
             #expect(error?.code == .connectTimedOut)
             #expect(error?.detail.contains("c: the DNS lookup is still pending") == true, "\(error as Any)")
@@ -112,7 +107,7 @@ import _ZooKeeperMutex
 
     @Test func missingNameIsRetriedWhileOthersArePending() async throws {
         try await withKeeper(records: ["a": []]) { keeper, names, address in
-            try await until {
+            try await waitUntil(within: .seconds(60)) {
                 keeper.directory.lookups.problems(of: keeper.directory.servers.servers).contains("a: unknown")
             }
             names.set("a", to: [address])
@@ -126,7 +121,9 @@ import _ZooKeeperMutex
             keeper, names, _ in
             try await keeper.firstConnection()
             names.set("c", to: ["127.0.0.2:1"])
-            try await until { keeper.currentSession?.transport.network?.hosts.contains("127.0.0.2:1") == true }
+            try await waitUntil(within: .seconds(60)) {
+                keeper.currentSession?.transport.network?.hosts.contains("127.0.0.2:1") == true
+            }
         }
     }
 
@@ -135,13 +132,15 @@ import _ZooKeeperMutex
             keeper, names, address in
             try await keeper.firstConnection()
             names.set("b", to: ["127.0.0.3:1"])
-            try await until { keeper.currentSession?.transport.network?.hosts == ["127.0.0.3:1", address] }
+            try await waitUntil(within: .seconds(60)) {
+                keeper.currentSession?.transport.network?.hosts == ["127.0.0.3:1", address]
+            }
         }
     }
 
     @Test func movedServerIsFoundWhileOtherNamesArePending() async throws {
         try await withKeeper(records: ["a": ["127.0.0.2:1"]]) { keeper, names, address in
-            try await until { keeper.currentSession != nil }
+            try await waitUntil(within: .seconds(60)) { keeper.currentSession != nil }
             names.set("a", to: [address])
             try await keeper.firstConnection()
             #expect(names.queries.all.count { $0 == "b" } == 1)
@@ -170,16 +169,20 @@ import _ZooKeeperMutex
             #expect(Set(bridge.hosts) == [address, "127.0.0.2:1"])
             // The client no longer uses `b`.
             names.set("b", to: ["127.0.0.4:1"])
-            try await until { !keeper.directory.lookups.isResolving(.init(host: "b", port: 1)) }
+            try await waitUntil(within: .seconds(60)) {
+                !keeper.directory.lookups.isResolving(.init(host: "b", port: 1))
+            }
             names.set("e", to: ["127.0.0.3:1"])
-            try await until { keeper.currentSession?.transport.network?.hosts.contains("127.0.0.3:1") == true }
+            try await waitUntil(within: .seconds(60)) {
+                keeper.currentSession?.transport.network?.hosts.contains("127.0.0.3:1") == true
+            }
             #expect(!bridge.hosts.contains("127.0.0.4:1"))
         }
     }
 
     @Test func updateRescuesAClientWhoseNamesAreAllPending() async throws {
         try await withKeeper(records: ["d": [Self.working]]) { keeper, names, _ in
-            try await until { names.queries.all.count == 3 }
+            try await waitUntil(within: .seconds(60)) { names.queries.all.count == 3 }
             try await keeper.directory.update(ConnectString("d:1"))
             try await keeper.firstConnection()
         }
@@ -196,7 +199,7 @@ import _ZooKeeperMutex
         try await withKeeper(records: [:]) { keeper, names, _ in
             let cancelled = Task { try await keeper.directory.update(ConnectString("d:1")) }
             let closed = Task { try await keeper.directory.update(ConnectString("e:1")) }
-            try await until { names.queries.all.count == 5 }
+            try await waitUntil(within: .seconds(60)) { names.queries.all.count == 5 }
             cancelled.cancel()
             await expect(.cancelled) { try await cancelled.value }
             keeper.close()

@@ -17,9 +17,9 @@ import ZooKeeper
             let errors = try await WrongPeer.errors(
                 from: [.http, .ones, .random(seed: 1), .random(seed: 2)] + (SelectedTransport.isNIO ? [.redis] : []))
             for (peer, error) in errors {
-                #expect(error?.code == .notZooKeeper, "\(peer): \(String(describing: error))")
+                #expect(error?.code == .notZooKeeper, .timing("\(peer): \(String(describing: error))"))
                 let text = error?.description ?? ""
-                #expect(text.contains("check the port") && text.contains("127.0.0.1:"), "\(peer): \(text)")
+                #expect(text.contains("check the port") && text.contains("127.0.0.1:"), .timing("\(peer): \(text)"))
             }
         }
     }
@@ -33,9 +33,9 @@ import ZooKeeper
             // The C client waits for more than the short response of Redis.
             let errors = try await WrongPeer.errors(from: peers + (SelectedTransport.isNIO ? [] : [.redis]))
             for (peer, error) in errors {
-                #expect(error?.code == .connectTimedOut, "\(peer): \(String(describing: error))")
+                #expect(error?.code == .connectTimedOut, .timing("\(peer): \(String(describing: error))"))
                 let text = error?.description ?? ""
-                #expect(text.contains("TLS") && text.contains("127.0.0.1:"), "\(peer): \(text)")
+                #expect(text.contains("TLS") && text.contains("127.0.0.1:"), .timing("\(peer): \(text)"))
                 #expect(error?.isRetriable == true)
             }
         }
@@ -82,7 +82,7 @@ private enum WrongPeer {
             let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
             let elapsed = ContinuousClock.now - start
             // A half-open connection takes up to two seconds to close.
-            #expect(elapsed < connectTimeout + .seconds(3), "\(behaviour.testDescription): \(elapsed)")
+            #expect(elapsed < connectTimeout + .seconds(3), .timing("\(behaviour.testDescription): \(elapsed)"))
             return error
         }
     }

@@ -39,7 +39,7 @@ import ZooKeeperTestKit
                         if let example { lost.append(example) }
                     }
                 }
-                #expect(lost == [])
+                #expect(lost == [], .timing)
             }
         }
     }

@@ -33,8 +33,9 @@ import ZooKeeperTestKit
                 let left = lease.validUntil - .now
                 print("idle for two timeouts: granted after \(elapsed), valid for \(left / Self.timeout) timeouts")
                 // Waiting for a second quorum write would take 1/12 of the session timeout.
-                #expect(elapsed < Self.timeout / 12)
-                #expect(left > Self.timeout / 4 && left < Self.timeout)
+                #expect(elapsed < Self.timeout / 12, .timing)
+                #expect(left > Self.timeout / 4, .timing)
+                #expect(left < Self.timeout)
                 await lease.release()
             }
         }
@@ -74,7 +75,7 @@ import ZooKeeperTestKit
                 }
                 print("held for ten timeouts; minimum remaining validity: \(shortest / Self.timeout) timeouts")
                 // The expected minimum is 1/3 of the session timeout, minus this machine's response time.
-                #expect(shortest > Self.timeout / 12)
+                #expect(shortest > Self.timeout / 12, .timing)
             }
         }
     }
@@ -107,9 +108,9 @@ import ZooKeeperTestKit
             try await Task.sleep(for: span)
             let none = try await writes() - before
             print("writes per timeout: \(two) with two holding sessions, \(one) with one, \(none) with none")
-            #expect(two > 12 && two < 19)
-            #expect(one > 6.5 && one < 9.5)
-            #expect(none == 0)
+            #expect(two > 12 && two < 19, .timing)
+            #expect(one > 6.5 && one < 9.5, .timing)
+            #expect(none == 0, .timing)
             for client in [holder, next, waiter] { await client.close() }
         }
     }
@@ -138,12 +139,12 @@ import ZooKeeperTestKit
                 }
                 try server.resume()
                 guard case .lost(_, .leaseExpired, _) = error else {
-                    return #expect(Bool(false), "\(String(describing: error))")
+                    return #expect(Bool(false), .timing("\(String(describing: error))"))
                 }
-                let margin = try #require(until.all.first) - #require(stopped.all.first)
+                let margin = try #require(until.all.first, .timing) - #require(stopped.all.first, .timing)
                 print("the body stopped \(margin) ahead of the deadline")
-                #expect(margin > .zero)
-                #expect(try await client.lock("/lock").acquire(timeout: .seconds(10)).isHeld)
+                #expect(margin > .zero, .timing)
+                #expect(try await client.lock("/lock").acquire(timeout: .seconds(10)).isHeld, .timing)
             }
         }
     }
@@ -159,11 +160,11 @@ import ZooKeeperTestKit
                 try await Task.sleep(for: .seconds(1.5))
                 try server.resume()
                 try await lease.proveHeld()
-                #expect(lease.isHeld)
+                #expect(lease.isHeld, .timing)
                 await lease.release()
                 await listener.value
                 // The pause was too short for the client even to drop the connection.
-                #expect(events.all == [])
+                #expect(events.all == [], .timing)
             }
         }
     }
@@ -175,7 +176,7 @@ import ZooKeeperTestKit
                 var events = lease.events.makeAsyncIterator()
                 try await server.kill()
                 #expect(await events.next() == .suspended)
-                #expect(lease.isHeld)
+                #expect(lease.isHeld, .timing)
                 let start = ContinuousClock.now
                 let restart = Task { try await server.restart() }
                 let next = await events.next()
@@ -184,11 +185,11 @@ import ZooKeeperTestKit
                 print("outage of \(outage) with a 10 s session timeout: \(next.map { "\($0)" } ?? "no event")")
                 switch next {
                 case .restored:
-                    #expect(lease.isHeld)
+                    #expect(lease.isHeld, .timing)
                     try await lease.proveHeld()
                 case .lost(.leaseExpired):
                     // A loss is acceptable only if the outage exceeded the documented 1/3 of the session timeout.
-                    #expect(outage > .seconds(2.8))
+                    #expect(outage > .seconds(2.8), .timing)
                 default:
                     #expect(Bool(false), "\(String(describing: next))")
                 }
@@ -264,7 +265,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: timeout / 20)) func leaseOnUnreadableNodeStaysValid() async throws {
+    @Test func leaseOnUnreadableNodeStaysValid() async throws {
         try await withServer { _, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 try await client.create(NodePath("/lock"))
@@ -297,9 +298,9 @@ import ZooKeeperTestKit
             var events = stuck.events.makeAsyncIterator()
             let next = Task { try await lock.acquire() }
             guard case .holdEnds(let end)? = await events.next() else {
-                return #expect(Bool(false), "expected a holdEnds event")
+                return #expect(Bool(false), .timing("expected a holdEnds event"))
             }
-            #expect(stuck.isHeld)
+            #expect(stuck.isHeld, .timing)
             #expect(await events.next() == .lost(.heldTooLong))
             #expect(ContinuousClock.now >= end)
             let lease = try await next.value
@@ -319,11 +320,8 @@ import ZooKeeperTestKit
                     _ = await #expect(throws: LockError.self) {
                         try await client.lock("/lock").withLock { lease in
                             try await admin.delete(lease.node)
-                            while !lines.all.contains(where: { $0.contains("ignores its cancellation") }) {
-                                // Deliberately ignore cancellation.
-                                try? await Task.sleep(for: .milliseconds(10))
-                                await Task.yield()
-                            }
+                            // An unstructured task ignores the cancellation.
+                            _ = try await Task { try await lines.line(containing: "ignores its cancellation") }.value
                         }
                     }
                 }
@@ -348,9 +346,10 @@ import ZooKeeperTestKit
                                 return isHeld
                             }
                         }
-                        for await isHeld in group { #expect(isHeld) }
+                        for await isHeld in group { #expect(isHeld, .timing) }
                     }
-                    try await lease.proveHeld()
+                    if lease.isHeld { try await lease.proveHeld() }
+                    #expect(lease.isHeld, .timing)
                     await lease.release()
                 }
             }

@@ -36,7 +36,7 @@ import ZooKeeperTestKit
                 let elapsed = try await waiter.value
                 try server.resume()
                 // The timeout, plus the documented maximum overrun of 1.5 s, plus 0.5 s for scheduling delays.
-                #expect(elapsed < .seconds(4), "\(elapsed)")
+                #expect(elapsed < .seconds(4), .timing("\(elapsed)"))
                 await lease.release()
             }
         }
@@ -186,9 +186,7 @@ import ZooKeeperTestKit
     }
 
     /// Covers the race in which a new contender checks the connection state while the client is reconnecting.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50))) func acquireDuringReconnectDoesNotHang()
-        async throws
-    {
+    @Test func acquireDuringReconnectDoesNotHang() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let stuck = Recorder<String>()
@@ -266,9 +264,7 @@ import ZooKeeperTestKit
                 #expect(
                     names.isEmpty || !closedInTime,
                     "\(names.count) znodes remain after close(), which took up to \(longest)")
-                while try await client.children(NodePath("/lock")) != [] {
-                    try await Task.sleep(for: .milliseconds(20))
-                }
+                try await waitUntil(every: .milliseconds(20)) { try await client.children(NodePath("/lock")) == [] }
                 print("closing: all znodes deleted after \(ContinuousClock.now - start)")
             }
         }

@@ -10,9 +10,7 @@ import ZooKeeperTestKit
     /// Waits until both contender znodes are watched. From then on, deleting the holder's znode is enough to grant the
     /// lock to the waiter.
     private func waitForWatches(_ client: ZooKeeperClient, on server: TestServer) async throws {
-        while try await server.fourLetterWord("wchs").hasPrefix("1 connections watching 2 paths") == false {
-            try await Task.sleep(for: .milliseconds(5))
-        }
+        try await waitUntil { try await server.fourLetterWord("wchs").hasPrefix("1 connections watching 2 paths") }
         // Responses arrive in order, so once this one arrives, so have those to the requests that set the watches.
         _ = try await client.exists(.root)
     }

@@ -243,7 +243,7 @@ import _ZooKeeperMutex
                 }
                 try await group.waitForAll()
             }
-            while joins.all.count < 180 { try await Task.sleep(for: .milliseconds(5)) }
+            try await waitUntil { joins.all.count >= 180 }
             for lock in locks { try await waitForChildren(of: lock, count: 0) }
             print("\(joins.all.count { $0 }) of 180 tasks joined the outer lease")
             #expect(outside.peak == 1)

@@ -116,7 +116,7 @@ import ZooKeeperTestKit
                 let lock = try other.lock("/lock")
                 let breaking = Task { try await lock.break(token: lease.fencingToken, after: .seconds(60)) }
                 // Wait until `break` watches the holder. Releasing earlier would make it fail to find the token.
-                while try await watchers(of: lease.node) < 2 { await Task.yield() }
+                try await waitUntil(every: .milliseconds(20)) { try await watchers(of: lease.node) >= 2 }
                 await lease.release()
                 #expect(try await breaking.value == nil)
             }
@@ -160,7 +160,7 @@ import ZooKeeperTestKit
             let last = try #require(try await client.queue(of: lock.path).holder?.revocation)
             #expect(try await client.exists(lease.node)?.version == 5)
             // Requests that arrive faster than the holder reads them are coalesced, but the last is always delivered.
-            while received.all.last != last { await Task.yield() }
+            try await waitUntil { received.all.last == last }
             #expect(Set(received.all).count == received.all.count)
             await lease.release()
             await listener.value

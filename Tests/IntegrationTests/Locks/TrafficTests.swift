@@ -113,11 +113,11 @@ struct TrafficTests {
             return 50 * clients.count
         }
         print("eight sessions on one lock: \(traffic)")
-        #expect(traffic.requests <= 7 * traffic.grants)
-        #expect(traffic.deletions <= 3 * traffic.grants)
+        #expect(traffic.requests <= 7 * traffic.grants, .timing)
+        #expect(traffic.deletions <= 3 * traffic.grants, .timing)
         // A session that starts well before the others finds the lock uncontended for a while and starts watching the
         // lock path. It stops when the first waiter arrives.
-        #expect(traffic.otherEvents <= Self.sessions)
+        #expect(traffic.otherEvents <= Self.sessions, .timing)
     }
 
     /// Each cycle costs one create and one delete. The first few cycles also list the queue, and a holder watches its

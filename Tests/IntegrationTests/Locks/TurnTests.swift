@@ -96,7 +96,7 @@ import _ZooKeeperProcessControl
                 print(
                     "64 tasks: \(Int(strict))/s strict, \(Int(turns))/s per-process (\(Int(turns / strict)) times as fast)"
                 )
-                if !Sanitizer.isOn { #expect(turns >= strict * (Self.isRelease ? 50 : 5)) }
+                if !Sanitizer.isOn { #expect(turns >= strict * (Self.isRelease ? 50 : 5), .timing) }
                 try await waitForChildren(of: NodePath("/turns"), client, count: 0)
             }
         }
@@ -290,7 +290,7 @@ import _ZooKeeperProcessControl
                         await lease.release()
                     }
                 }
-                while inLine.value < 20 { await Task.yield() }
+                try await waitUntil { inLine.value >= 20 }
                 try await server.expireSession(of: client)
                 let lost = await lease.events.first { if case .lost = $0 { true } else { false } }
                 #expect(lost == .lost(.sessionExpired))

@@ -75,7 +75,7 @@ import ZooKeeperTestKit
                     if leader == nil { break }
                 }
             }
-            while seen.all.isEmpty { await Task.yield() }
+            try await waitUntil { !seen.all.isEmpty }
             for number in 0..<5 {
                 let error = await #expect(throws: LockError.self) {
                     try await candidate("\(number)", client).campaign(timeout: busyTimeout)
@@ -133,7 +133,7 @@ import ZooKeeperTestKit
                     }
                 }
             }
-            while order.all.count < 10 { try await Task.sleep(for: .milliseconds(2)) }
+            try await waitUntil { order.all.count >= 10 }
             for service in services { service.cancel() }
             for service in services { try await service.value }
             let terms = order.all

@@ -52,10 +52,6 @@ import _ZooKeeperProcessControl
         return lines.count == items && lines.allSatisfy { $0.count > 0 }
     }
 
-    private static func until(_ condition: () throws -> Bool) async throws {
-        while !(try condition()) { try await Task.sleep(for: .milliseconds(40)) }
-    }
-
     /// Runs one worker until all items are finished or the worker is killed. Returns its exit status and output.
     private static func work(
         _ number: Int, _ scenario: Scenario, _ servers: String, _ file: String
@@ -73,7 +69,9 @@ import _ZooKeeperProcessControl
         ) { execution in
             guard scenario == .isKilled || scenario == .isStopped else { return }
             let pid = execution.processIdentifier.value
-            try await until { try finished(file, by: number) >= rows || allAreFinished(file) }
+            try await waitUntil(within: .seconds(600), every: .milliseconds(40)) {
+                try finished(file, by: number) >= rows || allAreFinished(file)
+            }
             guard try finished(file, by: number) >= rows else {
                 Issue.record("worker \(number) finished too few items to be interrupted")
                 return
@@ -81,7 +79,7 @@ import _ZooKeeperProcessControl
             kill(pid, scenario == .isKilled ? SIGKILL : SIGSTOP)
             guard scenario == .isStopped else { return }
             // Keep the worker stopped until the others have finished all items, including the ones it had claimed.
-            try await until { try allAreFinished(file) }
+            try await waitUntil(within: .seconds(600), every: .milliseconds(40)) { try allAreFinished(file) }
             kill(pid, SIGCONT)
         }
         return (result.terminationStatus, result.standardOutput)

@@ -76,7 +76,7 @@ import _ZooKeeperProcessControl
         try await Self.withLogFile { logFile in
             try await TestServer.with { server in
                 let exits = try await Self.run(server.connectString, logFile, computing: 3000) {
-                    while Self.computingPIDs(logFile).isEmpty { try await Task.sleep(for: .milliseconds(10)) }
+                    try await waitUntil(every: .milliseconds(10)) { !Self.computingPIDs(logFile).isEmpty }
                     kill(Self.computingPIDs(logFile)[0], SIGKILL)
                 }
                 let computingPIDs = Self.computingPIDs(logFile)

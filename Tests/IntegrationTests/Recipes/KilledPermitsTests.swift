@@ -80,15 +80,16 @@ import _ZooKeeperProcessControl
                 "\(summary.grants) grants, at most \(summary.most) of \(Self.permits) permits at a time;",
                 "in \(summary.checkedTime) ms outside grace periods, a permit was unused for \(summary.gaps) ms (longest gap: \(summary.longestGap) ms)"
             )
-            #expect(summary.most <= Self.permits)
-            #expect(summary.most == Self.permits)
-            #expect(summary.checkedTime > 1000)
+            #expect(summary.mostValid <= Self.permits)
+            #expect(summary.mostValid == Self.permits, .timing)
+            #expect(summary.most == Self.permits, .timing)
+            #expect(summary.checkedTime > 1000, .timing)
             // Permits must keep changing hands however slow the machine is. The gap check applies only to fast
             // machines, because on one that is short of CPU time, some permit is always being handed over.
-            #expect(summary.grants > 2 * Self.seconds)
+            #expect(summary.grants > 2 * Self.seconds, .timing)
             let isQuickEnough = summary.grants >= 12 * Self.seconds
             if !isQuickEnough { print("too few grants to tell an unused permit from one that is being handed over") }
-            #expect(!isQuickEnough || summary.longestGap < 1500)
+            #expect(!isQuickEnough || summary.longestGap < 1500, .timing)
             try await ZooKeeperClient.with(.quiet(servers)) { client in
                 // A process killed at the very end leaves the queue when its session expires. That takes at most the
                 // session timeout plus one tick, plus a margin for a busy machine.
@@ -96,7 +97,7 @@ import _ZooKeeperProcessControl
                 for try await queue in client.queueChanges(of: try NodePath("/permits")) where queue.entries.isEmpty {
                     break
                 }
-                #expect(ContinuousClock.now - killed < Self.timeout + .milliseconds(1500))
+                #expect(ContinuousClock.now - killed < Self.timeout + .milliseconds(1500), .timing)
             }
         }
     }
@@ -106,7 +107,10 @@ import _ZooKeeperProcessControl
 struct PermitHistory {
     struct Summary {
         var grants = 0
+        /// The largest number of bodies that ran at the same time.
         var most = 0
+        /// The same, counting each body only while its lease was valid.
+        var mostValid = 0
         /// The total milliseconds outside the grace periods, during which the server may not yet have noticed a kill.
         var checkedTime: Int64 = 0
         /// The longest stretch of the checked time in which a permit was unused while contenders waited. `gaps` is the
@@ -125,6 +129,7 @@ struct PermitHistory {
     }
 
     private var events: [(time: Int64, event: Event)] = []
+    private var validityChanges: [(time: Int64, change: Int)] = []
 
     init(_ text: String) throws {
         for line in text.split(separator: "\n") {
@@ -137,6 +142,8 @@ struct PermitHistory {
             case "begin": events.append((time, .begin(holder)))
             case "end": events.append((time, .end(holder)))
             case "kill": events.append((time, .kill(process)))
+            case "valid": validityChanges.append((time, 1))
+            case "invalid": validityChanges.append((time, -1))
             default: break
             }
         }
@@ -172,6 +179,11 @@ struct PermitHistory {
             }
             if holders.count >= permits { gap = 0 }
             summary.most = max(summary.most, holders.count)
+        }
+        var valid = 0
+        for (_, change) in validityChanges.sorted(by: <) {
+            valid += change
+            summary.mostValid = max(summary.mostValid, valid)
         }
         return summary
     }

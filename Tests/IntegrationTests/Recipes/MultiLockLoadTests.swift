@@ -159,7 +159,7 @@ import _ZooKeeperMutex
             try await server.expireSession(of: holder)
             let expired = ContinuousClock.now
             let second = try await next.value
-            #expect(ContinuousClock.now - expired < .seconds(1))
+            #expect(ContinuousClock.now - expired < .seconds(1), .timing)
             #expect(second.fencingToken > first.fencingToken)
             await #expect(throws: LockError.self) { try await first.proveHeld() }
             for path in paths {
@@ -185,10 +185,9 @@ import _ZooKeeperMutex
             for path in paths { try await waitForChildren(of: NodePath(path), holder, count: path == paths[2] ? 2 : 1) }
             let before = try #require(try await holder.queue(of: NodePath(paths[0])).entries.first)
             try await server.expireSession(of: waiter)
-            while true {
-                let entries = try await holder.queue(of: NodePath(paths[0])).entries
-                if let entry = entries.last, entry.fencingToken > before.fencingToken { break }
-                await Task.yield()
+            try await waitUntil {
+                let last = try await holder.queue(of: NodePath(paths[0])).entries.last
+                return last.map { $0.fencingToken > before.fencingToken } ?? false
             }
             await single.release()
             let lease = try await next.value
@@ -275,7 +274,7 @@ import _ZooKeeperMutex
                     }
                 }
                 for restart in 1...2 {
-                    while rounds.value < restart * 130 { try await Task.sleep(for: .milliseconds(5)) }
+                    try await waitUntil { rounds.value >= restart * 130 }
                     try await server.restart()
                 }
                 try await group.waitForAll()

@@ -115,10 +115,9 @@ import ZooKeeperTestKit
             let before = try await client.queue(of: locks.paths[index]).entries
             let node = try #require(before.last?.node)
             try await client.delete(node)
-            while true {
+            try await waitUntil {
                 let last = try await client.queue(of: locks.paths[index]).entries.last
-                if let last, last.node != node, last.node != holder.node { break }
-                await Task.yield()
+                return last.map { $0.node != node && $0.node != holder.node } ?? false
             }
             await holder.release()
             let lease = try await waiting.value

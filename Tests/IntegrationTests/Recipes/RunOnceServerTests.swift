@@ -42,9 +42,7 @@ struct RunOnceServerTests {
                             let result = try await once.value { _ in
                                 // Most calls wait in the client, where no event reports them.
                                 let admission = try #require(client.currentSession).services.admission
-                                while admission.state.withLock({ $0.queue.calls.count }) < 200 {
-                                    try await Task.sleep(for: .milliseconds(2))
-                                }
+                                try await waitUntil { admission.state.withLock { $0.queue.calls.count } >= 200 }
                                 published.append(.now)
                                 return [1]
                             }

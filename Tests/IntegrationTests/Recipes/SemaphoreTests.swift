@@ -59,7 +59,7 @@ import ZooKeeperTestKit
             let granted = Recorder<Lease>()
             let watchers = waiters.map { waiter in Task { granted.append(try await waiter.value) } }
             await all.release()
-            while granted.all.count < 5 { try await Task.sleep(for: .milliseconds(5)) }
+            try await waitUntil { granted.all.count >= 5 }
             #expect(try await client.queue(of: semaphore.path).waiting.count == 2)
             #expect(granted.all.count == 5)
             for lease in granted.all { await lease.release() }

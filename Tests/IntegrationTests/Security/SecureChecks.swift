@@ -86,12 +86,6 @@ enum Secure {
         }
     }
 
-    /// Polls a condition for which there is no event.
-    static func eventually(_ condition: @escaping @Sendable () -> Bool) async throws {
-        try await within(.seconds(30)) {
-            while !condition() { try await Task.sleep(for: .milliseconds(10)) }
-        }
-    }
 }
 
 extension ZooKeeperClient.Configuration {

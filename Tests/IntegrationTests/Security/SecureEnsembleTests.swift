@@ -47,7 +47,7 @@ import ZooKeeperTestKit
                     #expect(Self.userTimeouts(toPort: frozen.port) == [12_000 / 8])
                     await frozen.freeze()
                     try await timing("leaving a frozen member over TLS") {
-                        try await Secure.eventually {
+                        try await waitUntil(within: .seconds(30)) {
                             client.state == .connected && client.connectedServer == other.connectString
                         }
                     }

@@ -100,7 +100,7 @@ struct SecureKerberosTests {
             let (shared, other) = (
                 try tickets(ofNewSessionOf: alice), KerberosTarget(.service("zookeeper"), host: "127.0.0.1")
             )
-            try await Secure.eventually { shared.cache(for: other) != nil }
+            try await waitUntil(within: .seconds(30)) { shared.cache(for: other) != nil }
             // This removes the service tickets from the default cache.
             try await kdc.kinit("alice")
             setenv("KRB5_CONFIG", "\(kdc.directory)/silent.conf", 1)
@@ -119,7 +119,7 @@ struct SecureKerberosTests {
         try await ZooKeeperClient.with(configuration) { alice in
             let shared = try tickets(ofNewSessionOf: alice)
             let first = shared.newestCache
-            try await Secure.eventually { (shared.newestCache ?? first) !== first }
+            try await waitUntil(within: .seconds(30)) { (shared.newestCache ?? first) !== first }
             try await kdc.kadmin("modprinc -maxlife 1d alice")
             try await expectReconnectAsAlice(alice)
         }
@@ -178,7 +178,7 @@ struct SecureKerberosTests {
         let session = try #require(client.keeper.currentSession)
         let transport = try #require(session.transport.network)
         transport.suspendConnection()
-        try await Secure.eventually { session.connectionStatus != .connected }
+        try await waitUntil(within: .seconds(30)) { session.connectionStatus != .connected }
         transport.resumeConnection()
         _ = try await client.get("/for-alice")
         #expect(client.keeper.currentSession === session)
@@ -233,7 +233,7 @@ struct SecureKerberosTests {
             var impatient = configuration
             impatient.connectTimeout = .seconds(4)
             let attempt = Task { [impatient] in try await ZooKeeperClient.connect(impatient) }
-            try await Secure.eventually {
+            try await waitUntil(within: .seconds(30)) {
                 var entry = pollfd(fd: listener, events: Int16(POLLIN), revents: 0)
                 return poll(&entry, 1, 0) > 0
             }

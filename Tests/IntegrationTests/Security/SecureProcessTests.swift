@@ -57,7 +57,7 @@ import ZooKeeperTestKit
             }
         }
         // Threads and relays end shortly after their clients have closed.
-        try? await Secure.eventually {
+        try? await waitUntil(within: .seconds(30)) {
             OwnProcess.descriptors.count <= descriptors.count && OwnProcess.ownThreads.count <= threads.count
         }
         #expect(OwnProcess.descriptors.count <= descriptors.count, "\(descriptors), then \(OwnProcess.descriptors)")

@@ -1,5 +1,6 @@
 import Glibc
 import Subprocess
+import TestSupport
 import Testing
 
 @testable import ZooKeeperTestKit
@@ -29,7 +30,9 @@ struct TestKDC {
         do {
             try kdc.writeConfiguration(named: "krb5.conf", port: reservation.port)
             let (process, _) = try await ServerProcess.launch(["sh", "-ec", script], files: files)
-            try await Secure.eventually { process.hasEnded || files.logTail().contains("commencing operation") }
+            try await waitUntil(within: .seconds(30)) {
+                process.hasEnded || files.logTail().contains("commencing operation")
+            }
             try #require(!process.hasEnded, "\(files.logTail())")
             try await body(kdc)
         } catch {

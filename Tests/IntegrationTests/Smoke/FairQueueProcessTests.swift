@@ -31,6 +31,16 @@ import ZooKeeperTestKit
         try output.split(separator: "\n").map { try JSONDecoder().decode(Line.self, from: Data($0.utf8)) }
     }
 
+    /// Returns the summary, and expects it to report no safety violation.
+    private func safeSummary(of lines: [Line]) throws -> Line {
+        let summary = try #require(lines.last)
+        try #require(summary.event == "summary")
+        #expect(summary.fifoViolations == 0)
+        #expect(summary.overlaps == 0)
+        #expect(summary.tokensRising == true)
+        return summary
+    }
+
     @Test(.startsServers) func twelveWorkersTakeTurnsOnExistingServer() async throws {
         let server = try await SharedServer.server.value
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
@@ -48,12 +58,7 @@ import ZooKeeperTestKit
         #expect(lines.count { $0.event == "released" } == 60)
         #expect(lines.contains { $0.event == "queued" && ($0.ahead ?? 0) > 0 })
         #expect(lines.allSatisfy { $0.event == "summary" || ($0.node?.contains("-lock-") ?? false) })
-        let summary = try #require(lines.last)
-        #expect(summary.event == "summary")
-        #expect(summary.acquisitions == 60)
-        #expect(summary.fifoViolations == 0)
-        #expect(summary.overlaps == 0)
-        #expect(summary.tokensRising == true)
+        #expect(try safeSummary(of: lines).acquisitions == 60)
     }
 
     @Test(.exclusive, .toleratesSchedulingDelay(upTo: .milliseconds(200)), arguments: [false, true])
@@ -64,14 +69,14 @@ import ZooKeeperTestKit
             [
                 "--crash", "--hold", "20ms", "--json",
             ] + (usesSessionFile ? ["--session-file"] : []))
-        #expect(status == .exited(0), "\(error)")
-        let summary = try #require(try lines(output).last)
-        #expect(summary.crashes == 1)
-        #expect(summary.fifoViolations == 0)
-        #expect(summary.overlaps == 0)
-        let (recovery, bound) = (try #require(summary.recoveryMs), try #require(summary.recoveryBoundMs))
+        #expect(status == .exited(0), .timing("\(error)"))
+        let summary = try safeSummary(of: lines(output))
+        #expect(summary.crashes == 1, .timing)
+        let (recovery, bound) = (
+            try #require(summary.recoveryMs, .timing), try #require(summary.recoveryBoundMs, .timing)
+        )
         print("the next worker acquired the lock \(recovery) ms after the kill, limit \(bound) ms")
-        #expect(recovery <= (usesSessionFile ? bound / 3 : bound))
+        #expect(recovery <= (usesSessionFile ? bound / 3 : bound), .timing)
     }
 
     @Test(.startsServers, .toleratesSchedulingDelay(upTo: .milliseconds(200)))
@@ -81,32 +86,29 @@ import ZooKeeperTestKit
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
             "--partition", "--json", "--session-timeout", "5s",
         ])
-        #expect(status == .exited(0), "\(output.suffix(2000)) \(error)")
+        #expect(status == .exited(0), .timing("\(output.suffix(2000)) \(error)"))
         let lines = try lines(output)
-        let cancelled = try #require(lines.first { $0.event == "cancelled" })
-        #expect(lines.count { $0.event == "cancelled" } == 1)
-        let margin = try #require(cancelled.marginMs)
+        let summary = try safeSummary(of: lines)
+        let cancelled = try #require(lines.first { $0.event == "cancelled" }, .timing)
+        #expect(lines.count { $0.event == "cancelled" } == 1, .timing)
+        let margin = try #require(cancelled.marginMs, .timing)
         print("the holder stopped \(margin) ms before the leader deleted its node")
-        #expect(margin > 0)
+        #expect(margin > 0, .timing)
         // The partition comes first, then the holder stops, and only then does the next worker acquire the lock.
         let stopped = try #require(cancelled.timeMs)
         let cut = try #require(lines.first { $0.event == "followerCutOff" }?.timeMs)
-        #expect(cut < stopped)
+        #expect(cut < stopped, .timing)
         let next = try #require(
             lines.first { $0.event == "acquired" && ($0.token ?? 0) > (cancelled.token ?? .max) })
-        #expect(try #require(next.timeMs) > stopped)
-        #expect(next.worker != cancelled.worker)
+        #expect(try #require(next.timeMs, .timing) > stopped, .timing)
+        #expect(next.worker != cancelled.worker, .timing)
         // The worker takes its remaining turns after the partition heals.
         #expect(lines.contains { $0.event == "partitionHealed" })
-        #expect(lines.count { $0.event == "acquired" && $0.worker == cancelled.worker } == 3)
-        #expect(lines.count { $0.event == "released" } == 17)
-        let summary = try #require(lines.last)
-        #expect(summary.acquisitions == 18)
-        #expect(summary.fifoViolations == 0)
-        #expect(summary.overlaps == 0)
-        #expect(summary.tokensRising == true)
-        #expect(summary.cancelled == 1)
-        #expect(summary.lost == 0)
+        #expect(lines.count { $0.event == "acquired" && $0.worker == cancelled.worker } == 3, .timing)
+        #expect(lines.count { $0.event == "released" } == 17, .timing)
+        #expect(summary.acquisitions == 18, .timing)
+        #expect(summary.cancelled == 1, .timing)
+        #expect(summary.lost == 0, .timing)
     }
 
     @Test(.startsServers, arguments: [Signal.kill, .interrupt, .terminate])

@@ -104,7 +104,7 @@ import ZooKeeperTestKit
                 waiter.cancel()
                 await #expect(throws: LockError.cancelled(lock.path)) { try await waiter.value }
                 await lease.release()
-                #expect(ContinuousClock.now - start < .seconds(2))
+                #expect(ContinuousClock.now - start < .seconds(2), .timing)
                 try await server.restart()
                 try await waitForChildren(of: lock, count: 0)
             }

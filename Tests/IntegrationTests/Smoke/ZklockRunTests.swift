@@ -34,8 +34,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)))
-    func connectionFailureExitsWith125() async throws {
+    @Test func connectionFailureExitsWith125() async throws {
         let zklock = try Zklock(.quiet("127.0.0.1:1"))
         let ended = try await zklock.run(["run", "--timeout", "1s", "/x", "--", "true"])
         #expect(ended.status == 125)
@@ -98,20 +97,21 @@ import ZooKeeperTestKit
                 let lease = try await client.lock("/x").acquire()
                 let ended = try await zklock.runRetryingConnection(["run", "--try", "/x", "--", "echo", "no"])
                 print("--try on a held lock: \(ended.elapsed)")
-                #expect(ended.status == 124)
+                #expect(ended.status == 124, .timing)
                 #expect(ended.output == "")
                 let holder = try #require(try await client.queue(of: lease.path).holder)
-                #expect(ended.error.contains("held by \(holder)"), "\(ended.error)")
-                #expect(ended.elapsed < .seconds(8))
+                #expect(ended.error.contains("held by \(holder)"), .timing("\(ended.error)"))
+                #expect(ended.elapsed < .seconds(8), .timing)
                 let other = try await zklock.runRetryingConnection([
                     "run", "--try", "-q", "--conflict-exit-code", "3", "/x", "--", "echo", "no",
                 ])
-                #expect(other.status == 3)
-                #expect(other.error == "")
-                #expect(try await client.children(lease.path).count == 1)
+                #expect(other.output == "")
+                #expect(other.status == 3, .timing)
+                #expect(other.error == "", .timing)
+                #expect(try await client.children(lease.path).count == 1, .timing)
                 await lease.release()
                 let free = try await zklock.runRetryingConnection(["run", "--try", "/x", "--", "echo", "yes"])
-                #expect(free.output == "yes\n", "\(free.error)")
+                #expect(free.output == "yes\n", .timing("\(free.error)"))
             }
         }
     }
@@ -125,8 +125,9 @@ import ZooKeeperTestKit
                 options.label = "the holder"
                 let lease = try await client.lock("/x", options: options).acquire()
                 let ended = try await zklock.run(["run", "--timeout", "4s", "/x", "--", "echo", "no"])
-                #expect(ended.status == 124)
-                #expect(ended.error.contains("the holder"), "\(ended.error)")
+                #expect(ended.status == 124, .timing)
+                #expect(ended.output == "")
+                #expect(ended.error.contains("the holder"), .timing("\(ended.error)"))
                 #expect(ended.elapsed >= .seconds(4))
                 try await within(.seconds(6)) { try await waitForChildren(of: lease.path, client, count: 1) }
                 await lease.release()

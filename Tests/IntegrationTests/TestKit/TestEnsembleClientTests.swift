@@ -64,8 +64,8 @@ extension TestEnsembleTests {
                     _ = await first(of: client.states) { _ in client.connectedServer != frozen.connectString }
                     _ = await first(of: client.states) { $0 == .connected }
                 }
-                #expect(clients.map(\.sessionID) == sessions)
-                #expect(clients.allSatisfy { $0.connectedServer != frozen.connectString })
+                #expect(clients.map(\.sessionID) == sessions, .timing)
+                #expect(clients.allSatisfy { $0.connectedServer != frozen.connectString }, .timing)
                 try frozen.resume()
                 for client in clients { await client.close() }
             }
@@ -80,11 +80,7 @@ extension TestEnsembleTests {
                     let others = ensemble.members.map(\.connectString).filter { $0 != server }
                     #expect(others.count == 2)
                     try await client.updateServers(others.joined(separator: ","))
-                    try await within(.seconds(30)) {
-                        while client.connectedServer.map({ !others.contains($0) }) ?? true {
-                            try await Task.sleep(for: .milliseconds(10))
-                        }
-                    }
+                    try await waitUntil(within: .seconds(30)) { client.connectedServer.map(others.contains) ?? false }
                     _ = try await client.children(.root)
                     #expect(client.sessionID == session)
                 }

@@ -1,4 +1,5 @@
 import Glibc
+import TestSupport
 import Testing
 
 @testable import ZooKeeperTestKit
@@ -11,14 +12,14 @@ extension TestEnsembleTests {
                 let demo = try Self.start(
                     Self.program(), ["--ensemble", "--rounds", "1000"], directory: parent)
                 // Each member records its PID when it is launched.
-                try await Self.until("three members are running") {
+                try await waitUntil(within: .seconds(30), every: .milliseconds(20)) {
                     let servers = TestServerLeftovers.processes(mentioning: "QuorumPeerMain")
                     return TestServerLeftovers.processes(mentioning: parent).count(where: servers.contains) == 3
                 }
                 #expect(kill(demo, SIGKILL) == 0)
                 var status: Int32 = 0
                 #expect(waitpid(demo, &status, 0) == demo)
-                try await Self.until("all processes have exited") {
+                try await waitUntil(within: .seconds(30), every: .milliseconds(20)) {
                     TestServerLeftovers.processes(mentioning: parent).isEmpty
                 }
             }
@@ -47,13 +48,5 @@ extension TestEnsembleTests {
             return pid
         }
 
-        private static func until(_ what: String, _ condition: () -> Bool) async throws {
-            let deadline = ContinuousClock.now + .seconds(30)
-            while !condition() {
-                try #require(ContinuousClock.now < deadline, "timed out after 30 seconds waiting until \(what)")
-                // There is no notification when unrelated processes start or exit, so poll.
-                try await Task.sleep(for: .milliseconds(20))
-            }
-        }
     }
 }

@@ -62,7 +62,9 @@ extension TestEnsembleTests {
                 try await timing("Time to restart the killed member") { try await first.restart() }
                 #expect(await first.knownMode() == "follower")
                 #expect(try await ensemble.leader() === second)
-                while try await !ensemble.followers().contains(where: { $0 === first }) {}
+                try await waitUntil(every: .milliseconds(20)) {
+                    try await ensemble.followers().contains(where: { $0 === first })
+                }
             }
         }
 
@@ -79,8 +81,8 @@ extension TestEnsembleTests {
                     try await client.create(NodePath("/written"))
                 }
                 try follower.resume()
-                await timing("Time for the resumed follower to respond") {
-                    while await follower.mode() != "follower" { await Task.yield() }
+                try await timing("Time for the resumed follower to respond") {
+                    try await waitUntil(every: .milliseconds(20)) { await follower.mode() == "follower" }
                 }
             }
         }
@@ -94,8 +96,8 @@ extension TestEnsembleTests {
                 }
                 #expect(second !== first)
                 try first.resume()
-                await timing("Time for the resumed leader to become a follower") {
-                    while await first.mode() != "follower" { await Task.yield() }
+                try await timing("Time for the resumed leader to become a follower") {
+                    try await waitUntil(every: .milliseconds(20)) { await first.mode() == "follower" }
                 }
                 #expect(try await ensemble.leader() === second)
             }

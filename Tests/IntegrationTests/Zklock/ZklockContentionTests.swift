@@ -72,12 +72,12 @@ import ZooKeeperTestKit
                     }
                     return try await group.reduce(into: []) { $0.append($1) }
                 }
-                #expect(ends.count { $0.status == 0 } == 6, "\(ends.map(\.status)) \(ends.map(\.error))")
-                #expect(ends.count { $0.status == 137 } == 2)
+                #expect(ends.count { $0.status == 0 } == 6, .timing("\(ends.map(\.status)) \(ends.map(\.error))"))
+                #expect(ends.count { $0.status == 137 } == 2, .timing)
                 let log = try String(contentsOfFile: "\(directory)/log", encoding: .utf8).split(separator: "\n")
                 #expect(!log.contains { $0.hasPrefix("overlap") }, "\(log)")
-                #expect(log.count { $0.hasPrefix("begin") } == 8)
-                #expect(log.count { $0.hasPrefix("end") } == 6)
+                #expect(log.count { $0.hasPrefix("begin") } == 8, .timing)
+                #expect(log.count { $0.hasPrefix("end") } == 6, .timing)
             }
         }
     }
@@ -119,7 +119,8 @@ import ZooKeeperTestKit
                 let killed = ends.count { $0.status == 137 }
                 print("seed \(seed): \(completed) of 20 completed, \(killed) killed")
                 #expect(
-                    killed > 0 && completed + killed == 20, "\(ends.map(\.status)) \(ends.map(\.error)), seed \(seed)")
+                    killed > 0 && completed + killed == 20,
+                    .timing("\(ends.map(\.status)) \(ends.map(\.error)), seed \(seed)"))
                 let log = try String(contentsOfFile: "\(directory)/log", encoding: .utf8).split(separator: "\n")
                     .map { $0.split(separator: " ").compactMap { Int64($0) } }
                 #expect(log.map(\.first) == (0..<log.count).map { Int64($0 + 1) }, "\(log), seed \(seed)")

@@ -6,16 +6,10 @@ import ZooKeeperLocks
 
 /// Deadlocks between real processes, and `zklock deadlocks`.
 @Suite(.startsServers) struct ZklockDeadlockTests {
-    /// Polls `condition`, because no watch covers a whole subtree.
-    private func poll(until condition: @escaping @Sendable () async throws -> Bool) async throws {
-        try await within(.seconds(60)) {
-            while try await !condition() { try await Task.sleep(for: .milliseconds(20)) }
-        }
-    }
 
     /// Checks the report of a single cycle, runs the command that it prints, and returns the report's text.
     private func breakCycle(of count: Int, _ zklock: Zklock, _ client: ZooKeeperClient) async throws -> String {
-        try await poll { try await !client.deadlocks(under: "/locks").deadlocks.isEmpty }
+        try await waitUntil(every: .milliseconds(20)) { try await !client.deadlocks(under: "/locks").deadlocks.isEmpty }
         let deadlock = try #require(try await client.deadlocks(under: "/locks").deadlocks.first)
         #expect(deadlock.waits.count == count)
 
@@ -50,12 +44,14 @@ import ZooKeeperLocks
                     let script = #"until [ -e "$1/go" ]; do sleep 0.02; done; "$0" run "$2" -- true"#
                     let inner = ["--", "sh", "-c", script, zklock.path, directory]
                     async let reader = zklock.run(["run", "--shared", "--label", "reader", plain] + inner + [odd])
-                    try await poll { try await client.locks(under: .root).count == 1 }
+                    try await waitUntil(every: .milliseconds(20)) { try await client.locks(under: .root).count == 1 }
                     async let victim = zklock.run(["run", "--label", "red\u{1B}[31m", odd] + inner + [plain])
-                    try await poll { try await client.locks(under: .root).count == 2 }
+                    try await waitUntil(every: .milliseconds(20)) { try await client.locks(under: .root).count == 2 }
                     try Data().write(to: URL(filePath: directory + "/go"))
 
-                    try await poll { try await !client.deadlocks(under: "/locks").deadlocks.isEmpty }
+                    try await waitUntil(every: .milliseconds(20)) {
+                        try await !client.deadlocks(under: "/locks").deadlocks.isEmpty
+                    }
                     let doctor = try await zklock.run(["doctor", "/locks"])
                     #expect(doctor.output.contains("hmm  deadlock: "), "\(doctor.output)")
                     let text = try await breakCycle(of: 2, zklock, client)
@@ -77,7 +73,7 @@ import ZooKeeperLocks
                         let arguments = ["nested", configuration.servers, "-", "30000", "\(key)", "\((key + 1) % 3)"]
                         group.addTask { try await worker.run(arguments).output }
                     }
-                    try await poll { try await client.locks(under: .root).count == 3 }
+                    try await waitUntil(every: .milliseconds(20)) { try await client.locks(under: .root).count == 3 }
                     try await client.create(try NodePath("/go"))
                     let text = try await breakCycle(of: 3, try Zklock(configuration), client)
                     for key in 0..<3 { #expect(text.contains("(key: user:\(key))") && text.contains("worker-\(key)")) }

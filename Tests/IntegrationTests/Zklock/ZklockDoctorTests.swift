@@ -108,8 +108,8 @@ import ZooKeeperTestKit
             try await ensemble.leader().kill()
             // Poll, because a server does not send a notification when its mode changes.
             try await within(.seconds(60)) {
-                while (try? await member.fourLetterWord("srvr"))?.contains("Mode: read-only") != true {
-                    try await Task.sleep(for: .milliseconds(50))
+                try await waitUntil(every: .milliseconds(50)) {
+                    (try? await member.fourLetterWord("srvr"))?.contains("Mode: read-only") == true
                 }
             }
             // Stop doctor early, because its remaining checks would only wait for a connection.

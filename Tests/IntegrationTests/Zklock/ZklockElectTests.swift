@@ -85,13 +85,13 @@ import ZooKeeperTestKit
                     try server.pause()
                     let exitDelay = try await StubbornCommand.waitForExit(processes) - start
                     print("server paused: the leader's processes exited after \(exitDelay), session timeout 6 s")
-                    #expect(exitDelay < .seconds(6))
+                    #expect(exitDelay < .seconds(6), .timing)
                     begun.append(1)
                     try server.resume()
                 }
-                #expect(begun.all == [1])
-                #expect(ended.status == 3, "\(ended.error)")
-                #expect(ended.output.contains("again"))
+                #expect(begun.all == [1], .timing)
+                #expect(ended.status == 3, .timing("\(ended.error)"))
+                #expect(ended.output.contains("again"), .timing)
             }
         }
     }

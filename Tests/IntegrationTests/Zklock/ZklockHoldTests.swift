@@ -165,7 +165,7 @@ import ZooKeeperTestKit
                 try await Task.sleep(for: .seconds(seconds))
                 await lease.release()
                 let ended = try await reader
-                #expect(ended.status == 0 && ended.output == "done\n", "\(ended.error)")
+                #expect(ended.status == 0 && ended.output == "done\n", .timing("\(ended.error)"))
             }
         }
     }

@@ -18,12 +18,12 @@ import ZooKeeperTestKit
         let ended = try await zklock.run(["run"] + options + ["/x", "--"] + StubbornCommand.arguments(directory)) {
             pid in
             let processes = try StubbornCommand.processes(directory)
-            #expect(processes.allSatisfy(StubbornCommand.isAlive))
+            #expect(processes.allSatisfy(StubbornCommand.isAlive), .timing)
             let start = ContinuousClock.now
             try await injectFault(pid, processes)
             exitDelay.append(try await StubbornCommand.waitForExit(processes) - start)
         }
-        return (ended, try #require(exitDelay.all.first, "\(ended.output) \(ended.error)"))
+        return (ended, try #require(exitDelay.all.first, .timing("\(ended.output) \(ended.error)")))
     }
 
     @Test func allProcessesExitBeforeTheLeaseExpiresWhenTheServerPauses() async throws {
@@ -39,7 +39,7 @@ import ZooKeeperTestKit
                 )
                 #expect(ended.status == 123, "\(ended.error)")
                 // The session began before the pause, so its lease cannot last a full timeout beyond it.
-                #expect(exitDelay < timeout)
+                #expect(exitDelay < timeout, .timing)
                 try server.resume()
             }
         }
@@ -57,7 +57,7 @@ import ZooKeeperTestKit
                     print("node deleted: all processes exited after \(exitDelay)")
                     #expect(ended.status == 123)
                     #expect(ended.error.contains("nodeDeleted"), "\(ended.error)")
-                    #expect(exitDelay > .milliseconds(900) && exitDelay < .seconds(3))
+                    #expect(exitDelay > .milliseconds(900) && exitDelay < .seconds(3), .timing)
                 }
             }
         }
@@ -75,10 +75,10 @@ import ZooKeeperTestKit
                     deleted.append(Self.now)
                 }
                 let signalledAt = try #require(
-                    ended.output.split(separator: "\n").last.flatMap { Int64($0) }, "\(ended.output)")
+                    ended.output.split(separator: "\n").last.flatMap { Int64($0) }, .timing("\(ended.output)"))
                 let delay = Duration.nanoseconds(signalledAt - (try #require(deleted.all.last)))
                 print("TERM reached the command \(delay) after the deletion")
-                #expect(delay < .milliseconds(200))
+                #expect(delay < .milliseconds(200), .timing)
                 #expect(ended.status == 123)
             }
         }
@@ -109,7 +109,7 @@ import ZooKeeperTestKit
                 // If the server closes a session in the middle of a request, it drops the request without notifying the
                 // client. The client then detects the lack of responses, which still happens within the 10 s session
                 // timeout.
-                #expect(exitDelay < .seconds(10), "\(ended.error)")
+                #expect(exitDelay < .seconds(10), .timing("\(ended.error)"))
             }
         }
     }
@@ -121,7 +121,7 @@ import ZooKeeperTestKit
                 let (ended, exitDelay) = try await run([], zklock, directory) { pid, _ in kill(pid, SIGKILL) }
                 print("zklock killed: all processes exited after \(exitDelay)")
                 #expect(ended.status == 137)
-                #expect(exitDelay < .seconds(1))
+                #expect(exitDelay < .seconds(1), .timing)
             }
         }
     }
@@ -167,14 +167,12 @@ import ZooKeeperTestKit
                 }
                 print("guardian killed: all processes exited after \(exitDelay)")
                 #expect(ended.status == 125, "\(ended.error)")
-                #expect(exitDelay < .seconds(1))
+                #expect(exitDelay < .seconds(1), .timing)
             }
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(20))) func commandIsKilledOnLossEvenIfTheGuardianIsStopped()
-        async throws
-    {
+    @Test func commandIsKilledOnLossEvenIfTheGuardianIsStopped() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -188,7 +186,7 @@ import ZooKeeperTestKit
                     print("guardian stopped, node deleted: all processes exited after \(exitDelay)")
                     #expect(ended.status == 123, "\(ended.error)")
                     // This is well below the session timeout.
-                    #expect(exitDelay < .seconds(3))
+                    #expect(exitDelay < .seconds(3), .timing)
                 }
             }
         }
@@ -207,7 +205,7 @@ import ZooKeeperTestKit
                 }
                 print("zklock stopped: all processes exited after \(exitDelay), session timeout 4 s")
                 #expect(ended.status == 123, "\(ended.error)")
-                #expect(exitDelay < .seconds(4))
+                #expect(exitDelay < .seconds(4), .timing)
             }
         }
     }

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Glibc
 import Subprocess
+import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
@@ -156,8 +157,8 @@ import ZooKeeperTestKit
                 let holder = try #require(try contenders(try await zklock.run(["ls", "/x", "--json"]).output).first)
                 async let breaking = zklock.run(["break", "/x", "--token", "\(holder.token)", "--grace", "60s"])
                 // Wait until `break` is watching the znode, in addition to the holder.
-                while try await watchers(of: holder.token, configuration) < 2 {
-                    try await Task.sleep(for: .milliseconds(20))
+                try await waitUntil(every: .milliseconds(20)) {
+                    try await watchers(of: holder.token, configuration) >= 2
                 }
                 command.finish()
                 let broken = try await breaking

@@ -54,9 +54,9 @@ import ZooKeeperTestKit
             let ended = try await run(["run", "--session-timeout", signal == nil ? "5s" : "30s"], zklock, proxy) {
                 if let signal { kill($0, signal) }
             }
-            #expect(ended.status == (signal == SIGINT ? 130 : 0), "\(ended.error)")
-            #expect(ended.error.contains("/x: could not release the lock"), "\(ended.error)")
-            #expect(ended.elapsed < .seconds(25))
+            #expect(ended.status == (signal == SIGINT ? 130 : 0), .timing("\(ended.error)"))
+            #expect(ended.error.contains("/x: could not release the lock"), .timing("\(ended.error)"))
+            #expect(ended.elapsed < .seconds(25), .timing)
         }
     }
 

@@ -96,8 +96,8 @@ import ZooKeeperTestKit
                 kill(try Zklock.guardian(of: try #require(queue.waiting.first?.owner?.pid)), SIGSTOP)
                 await other.release()
                 let ended = try await run
-                #expect(ended.status == 6, "\(ended.error)")
-                #expect(ended.output == "ran\n")
+                #expect(ended.status == 6, .timing("\(ended.error)"))
+                #expect(ended.output == "ran\n", .timing)
             }
         }
     }

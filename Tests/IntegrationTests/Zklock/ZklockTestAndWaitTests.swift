@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
@@ -72,7 +73,7 @@ import ZooKeeperTestKit
                 let lease = try await client.lock("/x").acquire()
                 let before = try await watches(server)
                 async let waiting = zklock.run(["wait", "--timeout", "60s", "/x"])
-                while try await watches(server) == before { try await Task.sleep(for: .milliseconds(20)) }
+                try await waitUntil(every: .milliseconds(20)) { try await watches(server) != before }
                 await lease.release()
                 let ended = try await waiting
                 #expect(ended.status == 0 && ended.output == "" && ended.error == "", "\(ended.error)")

@@ -20,9 +20,9 @@ import ZooKeeperTestKit
         let ended = try await zklock.run(["run", "--timeout", timeout, "/x", "--", "true"])
         print("--timeout \(timeout) without a server: \(ended.elapsed)")
         #expect(ended.status == 125)
-        #expect(ended.error.contains("no server at 127.0.0.1:1"), "\(ended.error)")
+        #expect(ended.error.contains("no server at 127.0.0.1:1"), .timing("\(ended.error)"))
         #expect(ended.elapsed >= .seconds(seconds))
-        #expect(ended.elapsed < .seconds(seconds) + (try await allowedDelay(zklock)))
+        #expect(ended.elapsed < .seconds(seconds) + (try await allowedDelay(zklock)), .timing)
     }
 
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)))
@@ -31,7 +31,7 @@ import ZooKeeperTestKit
         let ended = try await zklock.run(["run", "--try", "/x", "--", "true"])
         print("--try without a server: \(ended.elapsed)")
         #expect(ended.status == 125)
-        #expect(ended.elapsed < .seconds(2) + (try await allowedDelay(zklock)))
+        #expect(ended.elapsed < .seconds(2) + (try await allowedDelay(zklock)), .timing)
     }
 
     /// The server stops responding while zklock is waiting for the lock.
@@ -47,9 +47,10 @@ import ZooKeeperTestKit
                     onError: ["1 ahead": { _ in try server.pause() }])
                 try server.resume()
                 print("--timeout 4s, with the server paused during the wait: \(ended.elapsed)")
-                #expect(ended.status == 124, "\(ended.error)")
+                #expect(ended.status != 0, "the command ran although the lock was held")
+                #expect(ended.status == 124, .timing("\(ended.error)"))
                 #expect(ended.elapsed >= .seconds(4))
-                #expect(ended.elapsed < .seconds(4) + (try await allowedDelay(zklock)))
+                #expect(ended.elapsed < .seconds(4) + (try await allowedDelay(zklock)), .timing)
                 await lease.release()
             }
         }
@@ -103,7 +104,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [false, true])
+    @Test(arguments: [false, true])
     func conflictExitCodeZeroAppliesOnlyWhileConnected(isConnected: Bool) async throws {
         try await SharedServer.withRoot { configuration in
             try await FaultProxy.with(to: SharedServer.server.value) { proxy in

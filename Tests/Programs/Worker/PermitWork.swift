@@ -24,11 +24,21 @@ struct PermitWork: Work {
     }
 
     private func contend(_ contender: Int, _ semaphore: DistributedSemaphore) async {
-        while ThisProcess.bootTime / 1_000_000 < end {
+        while now < end {
             do {
-                try await semaphore.withPermits(timeout: .seconds(30)) { _ in
+                try await semaphore.withPermits(timeout: .seconds(30)) { lease in
+                    let start = now
                     record("begin", contender)
-                    defer { record("end", contender) }
+                    defer {
+                        record("end", contender)
+                        // A stalled body can outlast its lease, so also record the period in which that was valid.
+                        let validEnd = now + min(0, (lease.validUntil - .now).milliseconds)
+                        if start < validEnd {
+                            // One write keeps a kill from separating the two lines.
+                            eventLog.append(
+                                line("valid", contender, at: start) + "\n" + line("invalid", contender, at: validEnd))
+                        }
+                    }
                     try await Task.sleep(for: .milliseconds(Int.random(in: 100...400)))
                 }
             } catch {
@@ -38,8 +48,12 @@ struct PermitWork: Work {
         }
     }
 
+    private var now: Int64 { ThisProcess.bootTime / 1_000_000 }
+
     /// Appends a line with the time, process ID, contender and event.
-    private func record(_ event: String, _ contender: Int) {
-        eventLog.append("\(ThisProcess.bootTime / 1_000_000) \(getpid()) \(contender) \(event)")
+    private func record(_ event: String, _ contender: Int) { eventLog.append(line(event, contender, at: now)) }
+
+    private func line(_ event: String, _ contender: Int, at time: Int64) -> String {
+        "\(time) \(getpid()) \(contender) \(event)"
     }
 }

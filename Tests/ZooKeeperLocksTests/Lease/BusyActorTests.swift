@@ -130,7 +130,7 @@ import _ZooKeeperMutex
             let (jobs, theirs) = (try client.batchClaim("/jobs", options: options), try other.batchClaim("/jobs"))
             let work = Task { try await worker.claim(from: jobs, stoppingFor: signal) }
             // Wait until the item has been claimed and forcibly released, without the blocked task noticing either.
-            while try await theirs.entry(for: "a")?.isHeld != false { await Task.yield() }
+            try await waitUntil { try await theirs.entry(for: "a")?.isHeld == false }
             let batch = try await theirs.claim(["a"], upTo: 1)
             #expect(batch.items.map(\.attempt) == [2])
             signal.signal()

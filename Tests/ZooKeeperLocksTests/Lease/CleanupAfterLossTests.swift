@@ -2,6 +2,7 @@ import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeperLocks
 
@@ -16,8 +17,8 @@ import ZooKeeperTestKit
         isReady: (ZooKeeperClient) async throws -> Void, whilePaused: () async throws -> Void = {},
         afterwards: (ZooKeeperClient) async throws -> Void = { _ in }
     ) async throws {
-        let (first, second) = (MemoryEnsemble(), MemoryEnsemble(tickTime: .seconds(5)))
-        let outer = try await first.connect(.quiet("memory:2181"))
+        let (first, second) = (MemoryEnsemble.allowingLongSessions(), MemoryEnsemble(tickTime: .seconds(5)))
+        let outer = try await first.connect(InterceptedEnsemble.patient)
         let inner = try await second.connect(.quiet("memory:2181", sessionTimeout: .seconds(100)))
         try await prepare(inner)
         let holder = Task {
@@ -30,7 +31,7 @@ import ZooKeeperTestKit
             try await whilePaused()
             try await first.expireSession(of: outer)
             await #expect(throws: LockError.self) { try await holder.value }
-            #expect(.now - start < Contender.cleanupTimeout * 0.9)
+            #expect(.now - start < Contender.cleanupTimeout * 0.9, .timing)
         }
         try await within(.seconds(30)) { try await waitForChildren(of: path, inner, count: contenders) }
         try await afterwards(inner)
@@ -93,18 +94,21 @@ import ZooKeeperTestKit
 
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)))
     func nestedJobRecordsItsOutcomeInTheBackground() async throws {
-        let (began, mayEnd) = (Promise<Void>(), Promise<Void>())
+        let (began, mayEnd) = (Promise<Lease>(), Promise<Void>())
         let path = try NodePath("/job")
         try await expectPromptEnd(leaving: path, contenders: JobStore.nodeNames.count) { client in
             try await client.schedule(path, every: .seconds(1_000_000), options: .init(makesUpMissedPeriod: true))
-                .run { _, _ in
-                    began.resolve(())
+                .run { _, lease in
+                    began.resolve(lease)
                     await mayEnd.value()
                 }
         } isReady: { _ in
-            await began.value()
+            _ = await began.value()
         } whilePaused: {
             mayEnd.resolve(())
+            // If the loss cancelled the body before it returned, the attempt would count as failed.
+            let contender = await began.value().contender
+            try await waitUntil { contender.state.withLock { $0.recording != .idle } }
         } afterwards: { client in
             let run = try await client.lastRun(ofJobAt: path)
             #expect(run?.outcome == .succeeded)
@@ -154,13 +158,11 @@ import ZooKeeperTestKit
             try await ensemble.whilePaused {
                 mayEnd.resolve(())
                 try await lines.line(containing: "\(#fileID):\(line)")
-                // Timers fire in order, so this one follows the job's check.
-                let isChecked = Promise<Void>()
-                TimerThread.shared.schedule(at: .now + .milliseconds(100)) { isChecked.resolve(()) }
-                await isChecked.value()
+                // The job's check is among these timers.
+                await waitForTimers(dueWithin: .milliseconds(100))
             }
             await flushLog()
-            #expect(!lines.all.contains { $0.hasPrefix("error") && $0.contains("/job") }, "\(lines.all)")
+            #expect(!lines.all.contains { $0.hasPrefix("error") && $0.contains("/job") }, .timing("\(lines.all)"))
             mayStop.resolve(())
             instance.cancel()
             _ = await (instance.result, stubborn.result)

@@ -28,7 +28,7 @@ import _ZooKeeperMutex
             let until = lease.validUntil
             let confirmed = try #require(client.keeper.currentSession?.leaseValidity.confirmedUntil)
             #expect(until - confirmed.instant < .milliseconds(1))
-            #expect(until - .now > Self.timeout / 3)
+            #expect(until - .now > Self.timeout / 3, .timing)
             await lease.release()
         }
     }
@@ -50,12 +50,13 @@ import _ZooKeeperMutex
                 core.lease.recordResponse(from: now - timeout * 0.4, to: now - timeout * 0.4, isQuorumWrite: false)
                 core.lease.recordResponse(from: now, to: now, isQuorumWrite: true)
             }
+            try other.checkHeld()
             #expect(other.validUntil - lease.validUntil > Self.timeout / 4)
             _ = await first(of: events) { $0 == .lost(.leaseExpired) }
-            #expect(ContinuousClock.now < lease.validUntil)
-            #expect(other.isHeld)
+            #expect(ContinuousClock.now < lease.validUntil, .timing)
+            #expect(other.isHeld, .timing)
             _ = await first(of: otherEvents) { $0 == .lost(.leaseExpired) }
-            #expect(ContinuousClock.now < other.validUntil)
+            #expect(ContinuousClock.now < other.validUntil, .timing)
             await lease.release()
             await other.release()
         }

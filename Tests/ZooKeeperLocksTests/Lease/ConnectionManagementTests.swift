@@ -18,13 +18,13 @@ import ZooKeeperLocks
             #expect(line.contains(server))
             try await client.checkReadiness()
         }
-        #expect(client.networkAddress != server && client.sessionID == session)
+        #expect(client.networkAddress != server && client.sessionID == session, .timing)
         let probe = try #require(network.transports.all.dropFirst().first)
         await probe.closed.value()
         await client.close()
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)), arguments: [true, false])
+    @Test(arguments: [true, false])
     func holderStaysIfAllServersStallOrFailoverIsDisabled(failsOverEarly: Bool) async throws {
         var configuration = network.configuration()
         configuration.failsOverEarly = failsOverEarly

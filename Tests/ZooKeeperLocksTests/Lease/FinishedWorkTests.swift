@@ -62,11 +62,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func jobIsRecordedAfterItsRunnerHasStoppedWaiting()
-        async throws
-    {
-        try await InterceptedEnsemble(tick: 200).with(.quiet("memory:2181", sessionTimeout: .seconds(4))) {
-            client, interceptor in
+    @Test func jobIsRecordedAfterItsRunnerHasStoppedWaiting() async throws {
+        try await InterceptedEnsemble(tick: 1000).with(.quiet("memory:2181")) { client, interceptor in
             let (job, hasRun) = (try client.schedule("/job", every: .seconds(1)), Promise<Void>())
             let instance = Task {
                 try await job.run { _, _ in

@@ -57,10 +57,13 @@ private actor Instance {
     }
 
     private func expectNoContenders(of client: ZooKeeperClient, _ comment: Comment) async throws {
-        let end = ContinuousClock.now + .seconds(40)
-        while try await contenders(of: client, under: NodePath("/r")) > 0 {
-            try #require(.now < end, comment)
-            try await Task.sleep(for: .milliseconds(200))
+        do {
+            try await waitUntil(within: .seconds(40), every: .milliseconds(200)) {
+                try await contenders(of: client, under: NodePath("/r")) == 0
+            }
+        } catch {
+            Issue.record(error, comment)
+            throw error
         }
     }
 
@@ -141,7 +144,7 @@ private actor Instance {
             let second = try await lock.acquire(timeout: .seconds(40))
             instance.executor.allow(.max)
             let error = await #expect(throws: LockError.self) { try await call.value }
-            #expect(error?.category == .busy)
+            #expect(error?.category == .busy, .timing)
             await second.release()
         }
     }
@@ -170,7 +173,7 @@ private actor Instance {
                 batch.reportProgress()
                 try await Task.sleep(for: .milliseconds(50))
             }
-            #expect(lease.isHeld && batch.isHeld)
+            #expect(lease.isHeld && batch.isHeld, .timing)
             try await client.lock("/l").acquire().release()
             for await _ in batch.events {}
             #expect(lease.currentLoss() == .heldTooLong && batch.lossByNow() == .heldTooLong)
@@ -196,13 +199,13 @@ private actor Instance {
                         return .forward
                     }
                     try await waitUntil { checks.value >= 4 }
-                    #expect(listings.value == 0, "an unchanged queue needs no listing")
+                    #expect(listings.value == 0, .timing("an unchanged queue needs no listing"))
                     deadRequests.setRule { _ in .pause }
                     defer { deadRequests.resume() }
                     await all.release()
                     var leases: [Lease] = []
                     for waiter in waiters { leases.append(try await waiter.value) }
-                    #expect(listings.value == 1)
+                    #expect(listings.value == 1, .timing)
                     for lease in leases { await lease.release() }
                     first.cancel()
                 }

@@ -41,21 +41,29 @@ import Darwin
         case downgrade, proveHeld
     }
 
-    /// The connection stays down, so the call must stop waiting when the lease expires. The body has only one second to
-    /// stop, however busy the machine is.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)), arguments: Call.allCases)
+    /// The connection stays down, so the call must stop waiting when the lease expires.
+    @Test(arguments: Call.allCases)
     func noCallOutlivesTheLease(call: Call) async throws {
         let lines = Recorder<String>()
-        let ensemble = MemoryEnsemble()
-        try await ensemble.with(Self.longRequestTimeout(lines)) { client in
+        let ensemble = MemoryEnsemble.allowingLongSessions()
+        try await ensemble.with(InterceptedEnsemble.patient.logging(to: lines)) { client in
             let lock = try client.readWriteLock("/table").writeLock
             try await within(.seconds(30)) {
                 let error = await #expect(throws: LockError.self) {
                     try await lock.withLock { lease in
                         try await ensemble.disconnect(client)
-                        switch call {
-                        case .downgrade: try await lease.downgrade()
-                        case .proveHeld: try await lease.proveHeld()
+                        let waiting = await startedTask {
+                            switch call {
+                            case .downgrade: try await lease.downgrade()
+                            case .proveHeld: try await lease.proveHeld()
+                            }
+                        }
+                        // This is within the stop margin, so the body is cancelled now.
+                        try client.expireLease(after: .seconds(10))
+                        try await withTaskCancellationHandler {
+                            try await waiting.value
+                        } onCancel: {
+                            waiting.cancel()
                         }
                     }
                 }
@@ -103,13 +111,7 @@ import Darwin
             }
             await isInside.value()
             let waiter = Task { try await lock.withLock(timeout: .seconds(20)) { _ in } }
-            // Poll until the waiter is also counted as ahead.
-            while true {
-                do { try await lock.withLock(timeout: .zero) { _ in } } catch LockError.timedOut(_, let ahead, _) {
-                    if ahead == 2 { break }
-                }
-                await Task.yield()
-            }
+            try await waitUntilTwoAreAhead { try await lock.withLock(timeout: .zero) { _ in } }
             await client.close()
             if case .failure(let error as LockError) = await waiter.result { outcome.append(error) }
             mayLeave.resolve(())
@@ -134,14 +136,7 @@ import Darwin
             let next = Task { try await other.lock("/lock").acquire() }
             try await waitForChildren(of: lock, count: 2)
             let waiter = Task { try await lock.withLock(timeout: .seconds(30)) { $0.fencingToken } }
-            // Poll until the waiter is also counted as ahead.
-            while true {
-                do { try await lock.withLock(timeout: .zero) { _ in } } catch {
-                    guard case LockError.timedOut(_, let ahead, _) = error else { throw error }
-                    if ahead == 2 { break }
-                }
-                await Task.yield()
-            }
+            try await waitUntilTwoAreAhead { try await lock.withLock(timeout: .zero) { _ in } }
             await lease.release()
             let held = try await next.value
             if closesClient {
@@ -163,11 +158,11 @@ import Darwin
     }
 
     /// The session survives, and the application retains the lost lease while it acquires the next one.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)), arguments: LeaseKind.allCases)
+    @Test(arguments: LeaseKind.allCases)
     func retainedLostLeaseDoesNotBlockTheNextAcquire(kind: LeaseKind) async throws {
-        let ensemble = MemoryEnsemble()
-        var configuration = MemoryEnsemble.testConfiguration
-        configuration.sessionTimeout = .seconds(4)
+        // After a deletion, the other znodes stay for the rest of the lease, so that case needs a shorter session.
+        let ensemble = kind == .severalLocks ? MemoryEnsemble() : .allowingLongSessions()
+        let configuration = kind == .severalLocks ? MemoryEnsemble.testConfiguration : InterceptedEnsemble.patient
         try await ensemble.with(configuration) { client in
             @Sendable func acquire() async throws -> Lease {
                 var options = DistributedLock.Options()
@@ -185,10 +180,11 @@ import Darwin
                 for await _ in events {}
             } else {
                 try await ensemble.disconnect(client)
+                try client.expireLease()
                 for await _ in events {}
                 try await ensemble.reconnect(client)
             }
-            let next = try await within(.seconds(20), acquire)
+            let next = try await within(.seconds(60), acquire)
             #expect(client.sessionID == session)
             #expect(!lease.isHeld && next.isHeld)
             await next.release()
@@ -211,7 +207,7 @@ import Darwin
                     }
                 }
                 // Wait for longer than a body is given to stop.
-                try await Task.sleep(for: .seconds(2))
+                await waitForTimers(dueWithin: .seconds(2))
             }
             await flushLog()
             #expect(!lines.all.contains { $0.contains(LeaseEndTests.overrunMessage) }, "\(lines.all)")

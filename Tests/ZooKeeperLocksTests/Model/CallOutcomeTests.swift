@@ -9,7 +9,7 @@ import Testing
 /// How a call ends, for every recipe and behaviour version. A changed cell is a change of released behaviour.
 ///
 /// No request or session times out here, so a call that misses its timeout, a cancellation or a shutdown `hangs`.
-@Suite(.lightweight, .toleratesSchedulingDelay(upTo: .milliseconds(200))) struct CallOutcomeTests {
+@Suite(.lightweight) struct CallOutcomeTests {
     enum Obstacle: CaseIterable { case holder, outage }
     enum Ending: CaseIterable { case timeout, waitingLimit, cancellation, serviceShutdown, clientShutdown }
 

@@ -17,10 +17,10 @@ import ZooKeeperTestKit
         #expect(LockError.session(ZooKeeperError(code, operation: "acquire")).category == category)
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100))) func mistakesOfTheCallerAreInvalidUse() async throws {
-        var configuration = MemoryEnsemble.testConfiguration
+    @Test func mistakesOfTheCallerAreInvalidUse() async throws {
+        var configuration = InterceptedEnsemble.patient
         configuration.maximumEphemeralBytes = 1000
-        try await MemoryEnsemble().with(configuration) { client in
+        try await MemoryEnsemble.allowingLongSessions().with(configuration) { client in
             let (keys, lock) = (try client.keyedLock("/keys"), try client.lock("/lock"))
             let mistakes: [() async throws -> Void] = [
                 { try await keys.withLock("") { _ in } },
@@ -28,7 +28,7 @@ import ZooKeeperTestKit
                 // These can never fit, so a retry is as pointless as with an empty key.
                 { try await keys.withLocks((0..<100).map(String.init)) { _ in } },
                 { try await lock.withLock { _ in try await lock.withLock { _ in } } },
-                { try await lock.withLock { _ in try await lock.withLock(timeout: .seconds(1)) { _ in } } },
+                { try await lock.withLock { _ in try await lock.withLock(timeout: .seconds(3)) { _ in } } },
                 { try await lock.withLock { $0 }.checkHeld() },
                 { try await client.semaphore("/permits", permits: 1).withPermits(2) { _ in } },
                 { try await client.batchClaim("/rows").withBatch(of: [""], upTo: 1) { _ in } },

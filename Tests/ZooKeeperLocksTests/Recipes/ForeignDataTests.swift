@@ -109,7 +109,7 @@ import ZooKeeperTestKit
                 #expect(try await once.value { _ in [2] } == [1])
                 let shortLived = try reader.runOnce("/prices", options: makeOptions(timeToLive: .milliseconds(1)))
                 // Wait for the result to expire. The in-memory servers use this machine's clock.
-                while try await shortLived.current() != nil { await Task.yield() }
+                try await waitUntil { try await shortLived.current() == nil }
                 // Invalidating a result requires the `write` permission.
                 await expect(.notAuthorized) { try await once.invalidate() }
             }

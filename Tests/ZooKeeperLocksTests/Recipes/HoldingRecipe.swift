@@ -1,4 +1,5 @@
 import TestSupport
+import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
@@ -34,15 +35,7 @@ enum HoldingRecipe: CaseIterable, Sendable {
     func waitForOneWaiter(on client: ZooKeeperClient, at path: String = "/resource") async throws {
         guard self == .turn else { return try await waitForChildren(of: queue(at: path), client, count: 2) }
         // A task that waits for its turn has no znode, but counts as ahead of later requests.
-        while true {
-            do {
-                try await run(on: client, at: path, timeout: .zero) { _ in }
-            } catch {
-                guard case LockError.timedOut(_, let ahead, _) = error else { throw error }
-                if ahead == 2 { return }
-            }
-            await Task.yield()
-        }
+        try await waitUntilTwoAreAhead { try await run(on: client, at: path, timeout: .zero) { _ in } }
     }
 
     /// Returns the path of the queue that `run` waits in.
@@ -51,6 +44,18 @@ enum HoldingRecipe: CaseIterable, Sendable {
         case .stripe: try NodePath(path + "/stripe-00000")
         case .runOnce: try NodePath(path + "/lock")
         default: try NodePath(path)
+        }
+    }
+}
+
+/// Repeats a call that does not wait, until its error shows that the holder and one waiter are ahead of it.
+func waitUntilTwoAreAhead(of call: () async throws -> Void) async throws {
+    try await waitUntil {
+        do {
+            try await call()
+            return false
+        } catch LockError.timedOut(_, let ahead, _) {
+            return ahead == 2
         }
     }
 }

@@ -98,7 +98,7 @@ import _ZooKeeperMutex
             try await waitForChildren(of: path, holder, count: 2)
             // The contender is waiting once it has set a watch on its predecessor.
             let session = try #require(client.keeper.currentSession)
-            while session.core.withLock({ $0.watches.subscribers == 0 }), !Task.isCancelled { await Task.yield() }
+            try await waitUntil { session.core.withLock { $0.watches.subscribers != 0 } }
             await expect(.authenticationFailed) {
                 try await client.authenticate(Credential(scheme: "unknown", data: [1]))
             }
@@ -215,7 +215,9 @@ import _ZooKeeperMutex
             let lock = try admin.lock("/jobs")
             let entry = try #require(try await admin.queue(of: lock.path).entry(with: lease.fencingToken))
             async let isGone = admin.waitUntilDeleted(entry, within: .seconds(60))
-            try await Task.sleep(for: .milliseconds(50))
+            // The wait falls back to a watch on the parent's children.
+            let session = try #require(admin.currentSession)
+            try await waitUntil { session.core.withLock { $0.watches.subscribers > 0 && $0.requests.count == 0 } }
             await lease.release()
             #expect(await isGone)
         }
@@ -237,7 +239,7 @@ import _ZooKeeperMutex
             // The first heartbeat discovers that the znode is unreadable, and later heartbeats leave it out.
             for _ in 0..<2 {
                 let until = lease.validUntil
-                while lease.validUntil <= until { try await Task.sleep(for: .milliseconds(10)) }
+                try await waitUntil(every: .milliseconds(10)) { lease.validUntil > until }
             }
             try await client.delete(lease.node)
             let event = try await within(.seconds(20)) { await first(of: events) { _ in true } }

@@ -137,8 +137,3 @@ extension Request {
 
     func deletes(_ path: NodePath) -> Bool { operations.contains(.delete(path, version: nil)) }
 }
-
-/// Waits until `condition` holds, for state that has no event to await.
-func waitUntil(_ condition: () async throws -> Bool) async throws {
-    while try await !condition() { try await Task.sleep(for: .milliseconds(2)) }
-}

@@ -19,7 +19,7 @@ import Testing
         defer { for text in words + environment { free(text) } }
         var pid: pid_t = 0
         try #require(posix_spawnp(&pid, "perl", nil, nil, words, environment) == 0)
-        while access(directory + "/server.pid", F_OK) != 0, !Task.isCancelled { await Task.yield() }
+        try await waitUntil { access(directory + "/server.pid", F_OK) == 0 }
         let finished = Task { await guardian.finish() }
         var status: Int32 = 0
         waitpid(pid, &status, 0)

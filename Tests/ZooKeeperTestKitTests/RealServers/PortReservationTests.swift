@@ -17,12 +17,7 @@ import Testing
         #expect(PortReservation(port: port) == nil)
         first = nil
         // A child process that is being spawned briefly holds a copy of the socket.
-        try await within(.seconds(30)) {
-            while PortReservation(port: port) == nil {
-                try Task.checkCancellation()
-                await Task.yield()
-            }
-        }
+        try await waitUntil(within: .seconds(30)) { PortReservation(port: port) != nil }
     }
 
     @Test func `Reservations get distinct ports`() throws {

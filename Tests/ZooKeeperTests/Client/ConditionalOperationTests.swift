@@ -58,7 +58,7 @@ import ZooKeeperTestKit
             let (container, child) = (try NodePath("/locks"), try NodePath("/locks/1"))
             try await client.ensureExists(child, mode: .container)
             for path in [colour, child] { try await client.delete(path) }
-            while try await client.exists(container) != nil { await Task.yield() }
+            try await waitUntil { try await client.exists(container) == nil }
             #expect(try await client.get(shop).data == [2])
         }
     }

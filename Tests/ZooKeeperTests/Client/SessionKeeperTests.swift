@@ -43,7 +43,7 @@ import _ZooKeeperMutex
         transport.breakConnection()
         let start = ContinuousClock.now
         let closing = Task { await client.close() }
-        while transport.session?.connectionStatus == .suspended { await Task.yield() }
+        try await waitUntil { transport.session?.connectionStatus != .suspended }
         transport.connect()
         let outage = ContinuousClock.now - start
         await closing.value
@@ -56,15 +56,14 @@ import _ZooKeeperMutex
     }
 
     /// The C client stores every credential that it is given and resends all of them on each reconnect.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(1000)))
-    func acceptedCredentialIsNotSentAgain() async throws {
-        let ensemble = MemoryEnsemble()
-        try await ensemble.with { client in
+    @Test func acceptedCredentialIsNotSentAgain() async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(600))) { client in
             let credential = Credential.digest(user: "shop", password: "secret")
             try await client.authenticate(credential)
             try await ensemble.disconnect(client)
             // This call would block until the client reconnects if it sent a request.
-            try await within(.seconds(5)) { try await client.authenticate(credential) }
+            try await within(.seconds(60)) { try await client.authenticate(credential) }
             try await ensemble.reconnect(client)
             await client.close()
             await #expect(throws: ZooKeeperError.self) { try await client.authenticate(credential) }

@@ -13,9 +13,9 @@ import _ZooKeeperMutex
 
     private var laterOperations: [String] { transport.requests.withLock { $0.dropFirst(9).map(\.request.operation) } }
 
-    private func cancelWrite(in session: Session) async {
+    private func cancelWrite(in session: Session) async throws {
         let task = Task { await session.perform(Self.write, deadline: .now + .seconds(900)) }
-        while session.core.withLock({ $0.requests.earliestDeadline == nil }) { await Task.yield() }
+        try await waitUntil { session.core.withLock { $0.requests.earliestDeadline != nil } }
         task.cancel()
         _ = await task.value
     }
@@ -23,7 +23,7 @@ import _ZooKeeperMutex
     /// Returns a session with nine abandoned writes in its transport, and two parked requests.
     private func congestedSession() async throws -> Session {
         let session = try Session.connected(over: transport)
-        for _ in 0..<12 { await cancelWrite(in: session) }
+        for _ in 0..<12 { try await cancelWrite(in: session) }
         for request in [Request.sync(.root), .getACL(.root)] {
             session.submit(request, deadline: .now + .seconds(900)) { _ in }
         }
@@ -57,7 +57,7 @@ import _ZooKeeperMutex
     @Test func cancelledWritesDoNotStayParked() async throws {
         let session = try Session.connected(over: transport, isConnected: false)
         defer { session.end(.closed) }
-        for _ in 0..<20 { await cancelWrite(in: session) }
+        for _ in 0..<20 { try await cancelWrite(in: session) }
         #expect(session.core.withLock { $0.parked.count } == 0)
     }
 

@@ -83,7 +83,7 @@ import _ZooKeeperMutex
         transport.onRejection.withLock { $0 = { requestTask.cancel() } }
         maySend.resolve(())
         if ahead != nil {
-            while session.core.withLock({ $0.parked.last?.request.watch == nil }) { await Task.yield() }
+            try await waitUntil { session.core.withLock { $0.parked.last?.request.watch != nil } }
             session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
         }
         #expect(await requestTask.value == .failure(RequestFailure(.cancelled)))

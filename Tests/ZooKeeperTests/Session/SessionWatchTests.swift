@@ -78,8 +78,8 @@ import _ZooKeeperMutex
         if case .failure(let failure) = result { failure.code == .cancelled } else { false }
     }
 
-    private func count(_ session: Session, parked: Int) async {
-        while session.core.withLock({ $0.parked.count }) < parked { await Task.yield() }
+    private func count(_ session: Session, parked: Int) async throws {
+        try await waitUntil { session.core.withLock { $0.parked.count } >= parked }
     }
 
     @Test func oneRequestSetsWatchForAllSubscribers() throws {
@@ -132,7 +132,7 @@ import _ZooKeeperMutex
         let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport, isConnected: false)
         let requester = try get(session, recorder)
-        await count(session, parked: 1)
+        try await count(session, parked: 1)
         #expect(try !join(session, recorder, "second"))
         requester.cancel()
         #expect(isCancelled(await requester.value))
@@ -166,9 +166,9 @@ import _ZooKeeperMutex
         let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport, isConnected: false)
         let requester = try get(session, recorder)
-        await count(session, parked: 1)
+        try await count(session, parked: 1)
         let other = try get(session, recorder)
-        await count(session, parked: 2)
+        try await count(session, parked: 2)
         #expect(try !join(session, recorder, "second"))
         requester.cancel()
         #expect(isCancelled(await requester.value))
@@ -187,7 +187,7 @@ import _ZooKeeperMutex
         let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
         let requester = try get(session, recorder)
-        while transport.watches.isEmpty { await Task.yield() }
+        try await waitUntil { !transport.watches.isEmpty }
         #expect(try !join(session, recorder, "second"))
         requester.cancel()
         #expect(isCancelled(await requester.value))

@@ -166,7 +166,7 @@ import _ZooKeeperMutex
                 let next = Task { try await client.semaphore("/s", permits: 2, replacing: 3).acquire() }
                 // Wait for the reserved permits and the new contender, so that it has listed the queue before any
                 // holder releases.
-                while try await client.queue(of: old.path).entries.count < 4 { await Task.yield() }
+                try await waitUntil { try await client.queue(of: old.path).entries.count >= 4 }
                 await first.release()
                 await second.release()
                 await (try await next.value).release()

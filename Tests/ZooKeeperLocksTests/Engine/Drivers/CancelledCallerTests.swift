@@ -6,7 +6,7 @@ import _ZooKeeperMutex
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-@Suite(.lightweight, .toleratesSchedulingDelay(upTo: .milliseconds(200))) struct CancelledCallerTests {
+@Suite(.lightweight) struct CancelledCallerTests {
     private let now = Uptime.now
 
     @Test func historyAppliesOnlyToRecentCancellationsOfTheSameLock() {
@@ -69,10 +69,10 @@ import _ZooKeeperMutex
 
     @Test(arguments: [false, true]) func patientCallRejoinsAndGetsTheLock(takesTurns: Bool) async throws {
         try await withQueue(of: 4, .v4, takesTurns: takesTurns) { lock, release in
-            lock.queue.recordCancellation(waitingSince: .now - .seconds(2))
-            let (nodes, end) = (Recorder<NodePath>(), ContinuousClock.now + .seconds(60))
+            lock.queue.recordCancellation(waitingSince: .now - .seconds(6))
+            let nodes = Recorder<NodePath>()
             let call = Task { try await lock.acquire { nodes.append($0.node) } }
-            try await waitUntil { Set(nodes.all).count == 2 || .now > end }
+            try await waitUntil { Set(nodes.all).count == 2 }
             await release()
             try await call.value.release()
             #expect(Set(nodes.all).count == 2)

@@ -173,11 +173,8 @@ import Testing
     }
 
     /// After a late handshake, the client's server keeps responding to reads, and disconnects only at the next write.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func idleSessionKeepsWritingWhileACreateMayArrive()
-        async throws
-    {
-        let configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(1))
-        try await InterceptedEnsemble(tick: 250).with(configuration) { client, interceptor in
+    @Test func idleSessionKeepsWritingWhileACreateMayArrive() async throws {
+        try await InterceptedEnsemble(tick: 1000).with(.quiet("memory:2181")) { client, interceptor in
             _ = withhold(interceptor, { $0.entryCount > 0 })
             try await client.lock("/a").acquire().release()
             let writes = Counter()
@@ -185,7 +182,7 @@ import Testing
                 if request.operations == [.check(.root, version: nil)] { writes.add() }
                 return .forward
             }
-            try await within(.seconds(30)) { try await waitUntil { writes.value >= 2 } }
+            try await waitUntil(within: .seconds(30)) { writes.value >= 2 }
         }
     }
 }

@@ -71,13 +71,13 @@ import _ZooKeeperMutex
         #expect(claim?.session?.code == .requestTimedOut && claim?.category == .overloaded)
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)), arguments: OptionalRecipe.allCases)
+    @Test(arguments: OptionalRecipe.allCases)
     func heldLockReturnsNil(recipe: OptionalRecipe) async throws {
         let ensemble = MemoryEnsemble(tickTime: .seconds(30))
         try await ensemble.with(configuration(.v2)) { client in
-            try await ensemble.with { other in
+            try await ensemble.with(InterceptedEnsemble.patient) { other in
                 _ = try await recipe.run(on: other, timeout: .seconds(600)) { _ in
-                    for timeout in [.milliseconds(300), .microseconds(1), Duration.zero, .seconds(-1)] {
+                    for timeout in [.seconds(3), .microseconds(1), Duration.zero, .seconds(-1)] {
                         let result = try await recipe.run(on: client, timeout: timeout)
                         #expect(result == nil)
                     }
@@ -101,14 +101,12 @@ import _ZooKeeperMutex
     }
 
     /// The position in the queue is out of date, and the connection is still open.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100))) func waiterWhoseServerFallsSilentThrowsUnavailable()
-        async throws
-    {
+    @Test func waiterWhoseServerFallsSilentThrowsUnavailable() async throws {
         try await InterceptedEnsemble().with(configuration(.v2)) { client, interceptor in
             let lock = try client.lock("/lock")
             let held = try await lock.acquire()
             let error = await #expect(throws: LockError.self) {
-                try await lock.acquire(timeout: .seconds(1)) { _ in interceptor.setRule { _ in .pause } }
+                try await lock.acquire(timeout: .seconds(3)) { _ in interceptor.setRule { _ in .pause } }
             }
             #expect(error?.category == .unavailable)
             interceptor.resume()
@@ -117,12 +115,13 @@ import _ZooKeeperMutex
     }
 
     /// The request timeout is ten minutes, so the calls would outlast their limit if they waited for it.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)))
-    func callsThatDoNotWaitFailPromptlyDuringAnOutageAndRecover() async throws {
-        let ensemble = MemoryEnsemble()
-        try await ensemble.with(configuration(.v2).with(sessionTimeout: .seconds(8))) { client in
+    @Test func callsThatDoNotWaitFailPromptlyDuringAnOutageAndRecover() async throws {
+        let ensemble = MemoryEnsemble.allowingLongSessions()
+        try await ensemble.with(configuration(.v2)) { client in
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 == .suspended }
+            // The first call waits for the rest of the time that a failover may take.
+            try client.setSilence(to: client.sessionTimeout / 4 - .milliseconds(500))
             var calls: [@Sendable () async throws -> Void] = OptionalRecipe.allCases.map { recipe in
                 { _ = try await recipe.run(on: client, timeout: .zero) }
             }
@@ -156,11 +155,11 @@ import _ZooKeeperMutex
         interceptor.setRule { $0.isWrite ? .pause : .forward }
         let task = Task { try await call(.milliseconds(150)) }
         try await whenStarted()
-        try await within(.seconds(60)) { try await waitUntil { !interceptor.held.isEmpty } }
+        try await waitUntil(within: .seconds(60)) { !interceptor.held.isEmpty }
         // The expiry has no visible effect until the response arrives.
-        try await Task.sleep(for: .milliseconds(250))
+        await waitForTimers(dueWithin: .milliseconds(250))
         interceptor.resume()
-        return await #expect(throws: LockError.self) { try await task.value }
+        return await #expect(throws: LockError.self, .timing) { try await task.value }
     }
 
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50))) func holdersThatShareTheLockDoNotMakeItBusy() async throws
@@ -174,7 +173,7 @@ import _ZooKeeperMutex
                 let error = try await errorOfLateEntry(interceptor) { timeout in
                     _ = try await lock.withLockIfAvailable(timeout: timeout) { _ in }
                 }
-                #expect(error?.category == .unavailable)
+                #expect(error?.category == .unavailable, .timing)
                 await held.release()
             }
         }
@@ -197,7 +196,7 @@ import _ZooKeeperMutex
                 try await waitUntil { admission.state.withLock { $0.queue.lastNumber } > 0 }
                 backlog.end()
             }
-            #expect(error?.category == .overloaded)
+            #expect(error?.category == .overloaded, .timing)
         }
     }
 

@@ -181,11 +181,14 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500))) func placesAreScarceJustAfterARejection() async throws {
+    @Test func placesAreScarceJustAfterARejection() async throws {
         try await InterceptedEnsemble().with(configuration(limit: 1)) { client, _ in
             try await whileACallWaits(on: client) {
+                let start = ContinuousClock.now
                 await #expect(throws: LockError.self) { try await client.lock("/lock").acquire() }
-                #expect(WaitingPlace.areScarce(on: client))
+                #expect(
+                    WaitingPlace.areScarce(on: client) || .now - start >= .seconds(1),
+                    "a rejection counts for one second")
             }
         }
     }

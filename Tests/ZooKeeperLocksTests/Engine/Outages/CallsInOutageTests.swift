@@ -12,14 +12,17 @@ import ServiceLifecycleTestKit
 
 /// An outage is reported as such, and does not delay a shutdown.
 @Suite(.lightweight) struct CallsInOutageTests {
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: OptionalRecipe.allCases)
+    @Test(arguments: OptionalRecipe.allCases)
     func timeoutJustBeforeTheEndOfAnOutageIsUnavailable(recipe: OptionalRecipe) async throws {
         try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: .v2)) { client, interceptor in
             _ = try await recipe.run(on: client, timeout: .seconds(600))
             interceptor.setRule { _ in .pause }
-            let calls = (0..<2).map { _ in Task { try await recipe.run(on: client, timeout: .seconds(1)) } }
+            var calls: [Task<Bool?, any Error>] = []
+            for _ in 0..<2 {
+                calls.append(await startedTask { try await recipe.run(on: client, timeout: .seconds(1)) })
+            }
             // The expiry has no visible effect until the response arrives.
-            try await waitUntil { client.silence > .milliseconds(1400) }
+            await waitForTimers(dueWithin: .milliseconds(1400))
             interceptor.resume()
             for call in calls {
                 let error = await #expect(throws: LockError.self) { try await call.value }
@@ -65,12 +68,12 @@ import ServiceLifecycleTestKit
             await ensemble.disconnect(client)
             interceptor.setRule { _ in .pause }
             let call = Task { try await client.lock("/lock").acquire(timeout: .milliseconds(200)) }
-            try await waitUntil { client.currentSession?.services.queuedCallCount == 1 }
+            try await waitUntil(within: .seconds(5)) { client.currentSession?.services.queuedCallCount == 1 }
             await ensemble.reconnect(client)
-            try await waitUntil { client.silence > .milliseconds(300) }
+            try await waitUntil(within: .seconds(5)) { client.silence > .milliseconds(300) }
             interceptor.resume()
-            let error = await #expect(throws: LockError.self) { try await call.value }
-            #expect(error?.category == .unavailable)
+            let error = await #expect(throws: LockError.self, .timing) { try await call.value }
+            #expect(error?.category == .unavailable, .timing)
         }
     }
 
@@ -122,7 +125,7 @@ import ServiceLifecycleTestKit
     }
 
     #if ServiceLifecycleSupport
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(250)), arguments: Call.allCases)
+    @Test(arguments: Call.allCases)
     func shutdownOfTheServiceEndsACallOutsideAQueueOnlyInAnOutage(call: Call) async throws {
         let ensemble = InterceptedEnsemble()
         try await ensemble.with { client, _ in
@@ -132,14 +135,14 @@ import ServiceLifecycleTestKit
                 trigger.triggerGracefulShutdown()
                 await ending
                 await ensemble.reconnect(client)
+                _ = await first(of: client.states) { $0 == .connected }
                 try await call.run(on: client)
             }
         }
     }
     #endif
 
-    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func errorsOfManyLostBodiesAreLoggedOnlyTenTimes() async throws
-    {
+    @Test func errorsOfManyLostBodiesAreLoggedOnlyTenTimes() async throws {
         struct DriverError: Error {}
         let (ensemble, lines, holders) = (MemoryEnsemble(tickTime: .seconds(30)), Recorder<String>(), Counter())
         try await ensemble.with(InterceptedEnsemble.patient.with(behavior: .v2).logging(to: lines)) { client in

@@ -24,7 +24,7 @@ import _ZooKeeperMutex
         try await waitUntil { client.silence > .seconds(3) || network.transports.all.count > 1 }
         network.stall([])
         _ = try await write
-        #expect(network.transports.all.count == 1)
+        #expect(network.transports.all.count == 1, .timing)
         await client.close()
     }
 
@@ -55,7 +55,7 @@ import _ZooKeeperMutex
         let client = try await network.connect(network.configuration())
         let (server, session) = (client.networkAddress, try #require(client.currentSession))
         try await pause(network, client)
-        #expect(session.epoch == 1)
+        #expect(session.epoch == 1, .timing)
         let writes = Task { while session.epoch == 1 { try await client.set("/during", data: []) } }
         defer { writes.cancel() }
         switch demand {
@@ -63,8 +63,8 @@ import _ZooKeeperMutex
         case .claim: await (try client.batchClaim("/rows").claim(["a"], upTo: 1)).release()
         case .readiness: try await client.checkReadiness()
         }
-        #expect(session.leaseValidity.isValid(at: .now))
-        try #require(session.epoch == 2 && client.networkAddress == server)
+        #expect(session.leaseValidity.isValid(at: .now), .timing)
+        try #require(session.epoch == 2 && client.networkAddress == server, .timing)
         try await writes.value
         await client.close()
     }
@@ -77,8 +77,8 @@ import _ZooKeeperMutex
             let calls = (0..<2).map { _ in Task { try await client.lock("/free").acquire(timeout: .milliseconds(300)) }
             }
             for call in calls {
-                let error = await #expect(throws: LockError.self) { try await call.value }
-                #expect(error?.category == .unavailable)
+                let error = await #expect(throws: LockError.self, .timing) { try await call.value }
+                #expect(error?.category == .unavailable, .timing)
             }
         }
         await client.close()
@@ -89,14 +89,14 @@ import _ZooKeeperMutex
         let client = try await network.connect(network.configuration())
         try await client.lock("/lock").withLock { _ in
             try await pause(network, client)
-            let error = await #expect(throws: ZooKeeperError.self) {
+            let error = await #expect(throws: ZooKeeperError.self, .timing) {
                 try await client.checkReadiness(timeout: .milliseconds(400))
             }
-            #expect(error?.code == .requestTimedOut && error?.detail.contains("lease is too short") == true)
-            #expect(client.currentSession?.epoch == 1)
+            #expect(error?.code == .requestTimedOut && error?.detail.contains("lease is too short") == true, .timing)
+            #expect(client.currentSession?.epoch == 1, .timing)
         }
         try await client.checkReadiness()
-        #expect(client.currentSession?.epoch == 2)
+        #expect(client.currentSession?.epoch == 2, .timing)
         await client.close()
     }
 }

@@ -66,7 +66,7 @@ import ServiceLifecycleTestKit
             let client = try await ensemble.connect()
             let lease = try await client.lock("/held").acquire()
             async let closed: Void = client.shutDown()
-            while client.keeper.currentSession?.isShuttingDown == false { await Task.yield() }
+            try await waitUntil { client.keeper.currentSession?.isShuttingDown != false }
             let error = await #expect(throws: LockError.self) {
                 try await other.lock("/first").withLock { _ in try await client.lock("/second").withLock { _ in } }
             }
@@ -135,9 +135,9 @@ import ServiceLifecycleTestKit
                 }
             }
             await isBusy.value()
-            await testGracefulShutdown { trigger in
+            try await testGracefulShutdown { trigger in
                 trigger.triggerGracefulShutdown()
-                while !ServiceShutdown.hasBegun { await Task.yield() }
+                try await waitUntil { ServiceShutdown.hasBegun }
                 let error = await #expect(throws: (any Error).self) {
                     try await recipe.run(on: client, timeout: .seconds(600)) { _ in }
                 }

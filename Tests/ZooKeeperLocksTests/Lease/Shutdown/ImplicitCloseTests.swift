@@ -106,15 +106,15 @@ import ZooKeeperTestKit
         _ = await holder.result
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(1000)))
-    func explicitCloseDoesNotWaitForAStoppingBody() async throws {
-        let client = try await MemoryEnsemble().connect()
+    @Test func explicitCloseDoesNotWaitForAStoppingBody() async throws {
+        let client = try await MemoryEnsemble.allowingLongSessions().connect(InterceptedEnsemble.patient)
         let work = SlowToStop()
         let holder = Task { try await client.lock("/lock").withLock { _ in try await work.run() } }
         await work.began.value()
         let closing = Task { await Close.cancelledRun.perform(on: client) }
         await work.wasCancelled.value()
-        try await within(.seconds(8)) {
+        // The implicit close would wait for the session timeout of ten minutes.
+        try await within(.seconds(60)) {
             await client.close()
             await closing.value
         }

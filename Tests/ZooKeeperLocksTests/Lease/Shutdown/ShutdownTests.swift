@@ -15,9 +15,9 @@ import _ZooKeeperMutex
         if case .session(let cause) = error { #expect(cause.code == .closed) } else { Issue.record("\(error as Any)") }
     }
 
-    private func beginShutdown(of client: ZooKeeperClient) async -> Task<Void, Never> {
+    private func beginShutdown(of client: ZooKeeperClient) async throws -> Task<Void, Never> {
         let shutdown = Task { await client.shutDown() }
-        while client.keeper.currentSession?.isShuttingDown == false { await Task.yield() }
+        try await waitUntil { client.keeper.currentSession?.isShuttingDown != false }
         return shutdown
     }
 
@@ -40,7 +40,7 @@ import _ZooKeeperMutex
             try await waitForChildren(of: lock.path, other, count: 4)
             let next = Task { try await other.lock("/lock").acquire() }
             try await waitForChildren(of: lock.path, other, count: 5)
-            let shutdown = await beginShutdown(of: client)
+            let shutdown = try await beginShutdown(of: client)
             for task in waiting { await expectClosedError { try await task.value } }
             await expectClosedError { _ = try await client.lock("/free").acquire() }
             #expect(client.state == .connected)
@@ -71,7 +71,7 @@ import _ZooKeeperMutex
             let waiting = waits.map { wait in Task { try await wait() } }
             try await waitForChildren(of: NodePath("/lock"), client, count: 4)
             try await waitForChildren(of: NodePath("/permits"), client, count: 2)
-            let shutdown = await beginShutdown(of: client)
+            let shutdown = try await beginShutdown(of: client)
             for task in waiting { await expectClosedError { try await task.value } }
             await expectClosedError { _ = try await client.batchClaim("/rows").claim(["1"], upTo: 1) }
             // The current turn continues, but no further turn starts.
@@ -93,7 +93,7 @@ import _ZooKeeperMutex
         try await MemoryEnsemble().with { client in
             let held = try await client.lock("/lock").acquire()
             let queue = try await client.exists(NodePath("/lock"))
-            let shutdown = await beginShutdown(of: client)
+            let shutdown = try await beginShutdown(of: client)
             await expectClosedError { _ = try await client.lock("/lock").acquire() }
             await expectClosedError { _ = try await client.semaphore("/lock", permits: 2).acquire() }
             await expectClosedError { _ = try await client.multiLock(["/lock", "/other"]).acquire() }
@@ -115,7 +115,7 @@ import _ZooKeeperMutex
             try await waitUntil {
                 interceptor.held.flatMap(\.operations).contains { if case .create = $0 { true } else { false } }
             }
-            let shutdown = await beginShutdown(of: client)
+            let shutdown = try await beginShutdown(of: client)
             interceptor.resume()
             await expectClosedError { try await claim.value }
             try await ensemble.with { other, _ in
@@ -131,7 +131,7 @@ import _ZooKeeperMutex
     @Test func shutdownWaitsForAHeldBatch() async throws {
         try await MemoryEnsemble().with { client in
             let batch = try await client.batchClaim("/rows").claim(["1", "2"], upTo: 2)
-            let shutdown = await beginShutdown(of: client)
+            let shutdown = try await beginShutdown(of: client)
             await expectClosedError { _ = try await client.lock("/lock").acquire() }
             try batch.checkHeld("1")
             await batch.release("1")
@@ -150,7 +150,7 @@ import _ZooKeeperMutex
             let items = (0..<300).map { "row-\($0)" }
             let batch = try await client.batchClaim("/rows").claim(items, upTo: items.count)
             #expect(batch.count == items.count)
-            let shutdown = await beginShutdown(of: client)
+            let shutdown = try await beginShutdown(of: client)
             await batch.release()
             await shutdown.value
             let left = try await other.batchClaim("/rows").entries()
@@ -163,13 +163,16 @@ import _ZooKeeperMutex
         let session = try #require(client.keeper.currentSession)
         let (cleaner, _) = session.observe(delaysShutdown: true) { _ in }
         session.beginCleanup()
-        let shutdown = await beginShutdown(of: client)
+        let shutdown = try await beginShutdown(of: client)
         let begun = ContinuousClock.now
-        while .now - begun < .seconds(3.5) {
-            try await client.setOrCreate(NodePath("/log"), data: Array("\(ContinuousClock.now - begun)".utf8))
-            try await Task.sleep(for: .milliseconds(100))
+        // The shutdown stops waiting if no write succeeds for a second.
+        await #expect(throws: Never.self, .timing) {
+            while .now - begun < .seconds(3.5) {
+                try await client.setOrCreate(NodePath("/log"), data: Array("\(ContinuousClock.now - begun)".utf8))
+                try await Task.sleep(for: .milliseconds(100))
+            }
         }
-        #expect(client.state == .connected)
+        #expect(client.state == .connected, .timing)
         session.endCleanup()
         session.removeObserver(cleaner)
         await shutdown.value
@@ -215,7 +218,7 @@ import _ZooKeeperMutex
     @Test func concurrentShutdownsAllWaitForTheHolders() async throws {
         let client = try await MemoryEnsemble().connect()
         let lease = try await client.lock("/lock").acquire()
-        let (first, second) = (await beginShutdown(of: client), await beginShutdown(of: client))
+        let (first, second) = (try await beginShutdown(of: client), try await beginShutdown(of: client))
         for _ in 0..<50 { try await lease.proveHeld() }
         await lease.release()
         await first.value
@@ -230,7 +233,7 @@ import _ZooKeeperMutex
     @Test func cancelledShutdownReportsTheLossAndClosesAfterTheRelease() async throws {
         let client = try await MemoryEnsemble().connect()
         let lease = try await client.lock("/lock").acquire()
-        let shutdown = await beginShutdown(of: client)
+        let shutdown = try await beginShutdown(of: client)
         await expectClosedError { _ = try await client.lock("/lock").acquire() }
         #expect(lease.isHeld)
         shutdown.cancel()

@@ -107,7 +107,7 @@ import ServiceLifecycleTestKit
     /// Leaves a task waiting for a busy lock after the body that started it has ended.
     private func expectOrphanFails(
         _ recipe: HoldingRecipe, endsBeforeShutdown: Bool, on client: ZooKeeperClient,
-        asCancellation: Bool = false, beginShutdown: () async -> Void
+        asCancellation: Bool = false, beginShutdown: () async throws -> Void
     ) async throws {
         let (isBusy, mayRelease) = (Promise<Void>(), Promise<Void>())
         let busy = Task {
@@ -120,10 +120,10 @@ import ServiceLifecycleTestKit
         let orphan = try await client.lock("/parent").withLock { _ in
             let orphan = Task { try await recipe.run(on: client, timeout: .seconds(20)) { _ in } }
             try await recipe.waitForOneWaiter(on: client)
-            if !endsBeforeShutdown { await beginShutdown() }
+            if !endsBeforeShutdown { try await beginShutdown() }
             return orphan
         }
-        if endsBeforeShutdown { await beginShutdown() }
+        if endsBeforeShutdown { try await beginShutdown() }
         if asCancellation {
             await #expect(throws: CancellationError.self) { try await orphan.value }
         } else {
@@ -139,7 +139,7 @@ import ServiceLifecycleTestKit
         let client = try await MemoryEnsemble().connect()
         try await expectOrphanFails(recipe, endsBeforeShutdown: endsBeforeShutdown, on: client) {
             Task.detached { await client.shutDown() }
-            while !client.isShuttingDown { await Task.yield() }
+            try await waitUntil { client.isShuttingDown }
         }
     }
 

@@ -179,11 +179,9 @@ import ZooKeeperTestKit
 
     /// The session survives and the application still references the lost batch, so neither expiry nor deinitialization
     /// frees its items.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func lostBatchIsFreedEvenWhileStillReferenced()
-        async throws
-    {
-        let ensemble = MemoryEnsemble()
-        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(4))) { client in
+    @Test func lostBatchIsFreedEvenWhileStillReferenced() async throws {
+        let ensemble = MemoryEnsemble.allowingLongSessions()
+        try await ensemble.with(InterceptedEnsemble.patient) { client in
             let jobs = try client.batchClaim("/jobs")
             let session = client.sessionID
             await #expect(throws: LockError.self) {
@@ -192,6 +190,7 @@ import ZooKeeperTestKit
                     // Use an unstructured task, which is not cancelled when the batch is lost.
                     try await Task {
                         try await ensemble.disconnect(client)
+                        try client.expireLease()
                         for batch in [running, kept] { for await _ in batch.events {} }
                         try await ensemble.reconnect(client)
                         try await within(.seconds(20)) {

@@ -208,12 +208,7 @@ import ZooKeeperTestKit
             let states = client.states
             try await ensemble.disconnect(client)
             _ = await first(of: states) { $0 == .suspended }
-            let claim = Task { () async throws(LockError) -> ClaimedBatch in
-                try await jobs.claim(["a", "b"], upTo: 2, timeout: .seconds(240))
-            }
-            // Give the claim time to queue its requests while disconnected. If it is too slow, the test still passes
-            // but covers less.
-            for _ in 0..<10 { await Task.yield() }
+            let claim = await startedTask { try await jobs.claim(["a", "b"], upTo: 2, timeout: .seconds(240)) }
             try await ensemble.expireSession(of: client)
             try await ensemble.reconnect(client)
             let batch = try await claim.value
@@ -239,17 +234,10 @@ import ZooKeeperTestKit
             if case .holdEnds = events.first {} else { Issue.record("\(events)") }
             #expect(events.last == .lost(.heldTooLong))
             let jobs = try client.batchClaim("/jobs")
-            while true {
-                let next = try await jobs.claim(["a", "b"], upTo: 2)
-                if next.count < 2 {
-                    await next.release(cleanly: false)
-                    try await Task.sleep(for: .milliseconds(20))
-                    continue
-                }
-                #expect(next.items.allSatisfy { $0.attempt >= 2 })
-                await next.release()
-                break
-            }
+            try await waitForChildren(of: NodePath("/jobs/claims"), client, count: 0)
+            let next = try await jobs.claim(["a", "b"], upTo: 2)
+            #expect(next.items.map(\.attempt) == [2, 2])
+            await next.release()
             await stuck.release()
             #expect(try await Self.leftovers(jobs) == [])
         }
@@ -257,29 +245,27 @@ import ZooKeeperTestKit
 
     /// The session survives, but the client cannot know that while it is disconnected. The work on the batch may be
     /// incomplete, so its items count as unfinished.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
-    func disconnectedBatchIsLostBeforeSessionExpires() async throws {
-        let ensemble = MemoryEnsemble(tickTime: .milliseconds(50))
-        var configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(1))
-        configuration.tickTime = .milliseconds(50)
-        try await ensemble.with(configuration) { client in
+    @Test func disconnectedBatchIsLostBeforeSessionExpires() async throws {
+        let ensemble = MemoryEnsemble.allowingLongSessions()
+        try await ensemble.with(InterceptedEnsemble.patient) { client in
             let jobs = try client.batchClaim("/jobs")
             let batch = try await jobs.claim(["a", "b"], upTo: 2)
             let session = client.sessionID
             let events = batch.events
             try await ensemble.disconnect(client)
+            try client.expireLease()
             var received: [ClaimEvent] = []
             for await event in events { received.append(event) }
             #expect(received == [.suspended, .lost(.leaseExpired)])
             #expect(throws: LockError.self) { try batch.checkHeld("a") }
             try await ensemble.reconnect(client)
             _ = await first(of: client.states) { $0 == .connected }
-            // If the client reconnected quickly, the items may still be claimed. Releasing the lost batch frees them
-            // and records them as unfinished.
+            // Releasing the lost batch frees its items and records them as unfinished.
             await batch.release()
+            try await expectNoChildren(at: NodePath("/jobs/claims"), client)
             let next = try await jobs.claim(["a", "b"], upTo: 2)
             #expect(next.items.map(\.attempt) == [2, 2])
-            if client.sessionID != session { print("the session expired because the machine is overloaded") }
+            #expect(client.sessionID == session)
             await next.release()
         }
     }

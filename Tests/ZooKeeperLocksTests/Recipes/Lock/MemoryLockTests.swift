@@ -68,15 +68,13 @@ import _ZooKeeperMutex
                 ticket.requestAdmission()
                 var previousWatch: WatchID?
                 for number in 1...50 {
-                    while !Task.isCancelled {
+                    try await waitUntil {
                         let (watch, isSet) = driver.withCore {
                             ($0.listWatches[0], $0.machine.watches[QueueMachine.allChildren] == .set)
                         }
-                        if isSet, watch != previousWatch {
-                            previousWatch = watch
-                            break
-                        }
-                        await Task.yield()
+                        guard isSet, watch != previousWatch else { return false }
+                        previousWatch = watch
+                        return true
                     }
                     let uuid = "01234567-0123-0123-0123-0123456789ab"
                     let node = try semaphore.path.appending("_c_\(uuid)-permits-1-00\(10_000_000 + number)")
@@ -113,7 +111,7 @@ import _ZooKeeperMutex
                 let lease = try await client.readWriteLock("/table").writeLock.acquire()
                 let contender = lease.contender
                 await lease.release()
-                while !contender.driver.isEnded { await Task.yield() }
+                try await waitUntil { contender.driver.isEnded }
                 // Simulate a release that happens just after the downgrade has checked that the lease is held.
                 guard case .failure(let failure) = await contender.downgrade() else {
                     Issue.record("a released lease was downgraded")

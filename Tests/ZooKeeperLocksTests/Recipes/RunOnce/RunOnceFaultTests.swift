@@ -105,7 +105,8 @@ import ZooKeeperTestKit
                     return [number, UInt8(truncatingIfNeeded: run)]
                 }
             } catch {
-                await Task.yield()
+                // The client may still be disconnected.
+                _ = await first(of: client.states) { $0 == .connected }
             }
         }
     }

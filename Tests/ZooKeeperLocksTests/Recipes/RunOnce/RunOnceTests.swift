@@ -19,7 +19,7 @@ import ZooKeeperTestKit
                         try await client.runOnce("/cache/prices").value { lease in
                             try lease.checkHeld()
                             runs.add()
-                            try await Task.sleep(for: .milliseconds(50))
+                            try await waitForChildren(of: lease.path, client, count: 30)
                             return [UInt8(number)]
                         }
                     }
@@ -107,9 +107,9 @@ import ZooKeeperTestKit
                 group.addTask {
                     do {
                         let result = try await ensemble.with { client in
-                            try await client.runOnce("/cache").value { _ in
+                            try await client.runOnce("/cache").value { lease in
                                 let run = runs.add()
-                                try await Task.sleep(for: .milliseconds(20))
+                                if run == 1 { try await waitForChildren(of: lease.path, client, count: 8) }
                                 if run <= 2 { throw Broken() }
                                 return [UInt8(run)]
                             }

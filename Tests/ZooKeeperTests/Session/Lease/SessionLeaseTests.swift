@@ -68,19 +68,17 @@ import _ZooKeeperMutex
                 }
             }
         }
-        func firstHeartbeat(of path: String) async -> RequestID {
-            while true {
-                if let id = heartbeats(of: path).first { return id }
-                await Task.yield()
-            }
+        func firstHeartbeat(of path: String) async throws -> RequestID {
+            try await waitUntil { !heartbeats(of: path).isEmpty }
+            return heartbeats(of: path)[0]
         }
         var error = TransportError(code: .notAuthorized, mayBeExecuted: false, failedOperation: 0)
         _ = session.startMonitoring(NodePath(unchecked: "/a/unreadable"), onEnd: { _ in })
-        session.complete(await firstHeartbeat(of: "/a/unreadable"), .failure(error))
-        session.complete(await firstHeartbeat(of: "/a"), .success(.committed([])))
+        session.complete(try await firstHeartbeat(of: "/a/unreadable"), .failure(error))
+        session.complete(try await firstHeartbeat(of: "/a"), .success(.committed([])))
 
         let other = session.startMonitoring(NodePath(unchecked: "/b/released"), onEnd: nil)
-        let late = await firstHeartbeat(of: "/b/released")
+        let late = try await firstHeartbeat(of: "/b/released")
         session.stopMonitoring(other)
         error.code = .noNode
         #expect(heartbeats(of: "/a").count == 1)

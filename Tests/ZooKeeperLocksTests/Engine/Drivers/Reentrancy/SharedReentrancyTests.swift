@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 import ZooKeeper
-import ZooKeeperLocks
+@testable import ZooKeeperLocks
 import ZooKeeperTestKit
 import _ZooKeeperMutex
 
@@ -36,7 +36,7 @@ import _ZooKeeperMutex
                 let repair = Task {
                     try await table.writeLock.withLock { _ in Issue.record("a writer ran concurrently with readers") }
                 }
-                try await Task.sleep(for: .milliseconds(50))
+                try await untilNestedCalls(2, on: table.writeLock)
                 try await lease.downgrade()
                 ends.resolve(())
                 try await report
@@ -72,17 +72,15 @@ import _ZooKeeperMutex
     }
 
     /// Waits until `count` nested calls are inside the calling body's scope or waiting to join it.
-    private func untilNestedCalls(_ count: Int, on lock: DistributedLock) async throws {
-        while true {
+    private func untilNestedCalls(_ count: Int, on lock: some Lockable) async throws {
+        try await waitUntil {
             do {
                 try await lock.withLock(timeout: .zero) { _ in
                     _ = Issue.record("expected a nested call to hold the lock")
                 }
-                return
-            } catch LockError.timedOut(_, count, _) {
-                return
-            } catch LockError.timedOut {
-                await Task.yield()
+                return true
+            } catch LockError.timedOut(_, let ahead, _) {
+                return ahead == count
             }
         }
     }
@@ -118,14 +116,14 @@ import _ZooKeeperMutex
                         group.addTask {
                             try await exports.withPermits { _ in
                                 entered.append(sibling)
-                                while asked.all.isEmpty { try await Task.sleep(for: .milliseconds(1)) }
+                                try await waitUntil { !asked.all.isEmpty }
                                 left.append(sibling)
                             }
                         }
                     }
                     // Wait for both siblings first. A request for both permits that arrived between them would block
                     // the second.
-                    while entered.all.count < 2 { try await Task.sleep(for: .milliseconds(1)) }
+                    try await waitUntil { entered.all.count >= 2 }
                     group.addTask {
                         asked.append(3)
                         try await exports.withPermits(2) { _ in #expect(left.all.count == 2) }
@@ -206,12 +204,11 @@ import _ZooKeeperMutex
             let exports = try client.semaphore("/exports", permits: 7, options: Self.options)
             let error = Promise<(any Error)?>()
             try await exports.withPermits(5) { _ in
-                let begun = Promise<Void>()
+                let (begun, scope) = (Promise<Void>(), try #require(ReentrantScope.innermost.values.first))
                 Task {
                     try await exports.withPermits(1) { _ in
                         begun.resolve(())
-                        // The body has usually returned by the end of this sleep. The result is the same if it has not.
-                        try await Task.sleep(for: .milliseconds(50))
+                        try await waitUntil { scope.lease == nil }
                         do {
                             try await exports.withPermits(3) { _ in }
                             error.resolve(nil)

@@ -83,9 +83,8 @@ extension MemoryTurnTests {
                     await discarded.value()
                     // The client unregisters the last znode shortly after the server deletes it.
                     try await within(.seconds(20)) {
-                        while session.core.withLock({ $0.lease.monitoredNodes.count > 0 || $0.observers.count > 2 }) {
-                            try Task.checkCancellation()
-                            await Task.yield()
+                        try await waitUntil {
+                            session.core.withLock { $0.lease.monitoredNodes.count == 0 && $0.observers.count <= 2 }
                         }
                     }
                 }

@@ -26,7 +26,7 @@ import _ZooKeeperMutex
             let tokens = Recorder<FencingToken>()
             tokens.append(first.fencingToken)
             let waiting = Counter()
-            await withTaskGroup { group in
+            try await withThrowingTaskGroup { group in
                 for number in 0..<20 {
                     // Each task is queued before the next one starts.
                     group.addTask {
@@ -42,7 +42,7 @@ import _ZooKeeperMutex
                         tokens.append(lease.fencingToken)
                         await lease.release()
                     }
-                    while waiting.value <= number, !Task.isCancelled { await Task.yield() }
+                    try await waitUntil { waiting.value > number }
                 }
                 let nodes = try? await client.children(lock.path)
                 #expect(nodes?.count == 1)
@@ -100,11 +100,7 @@ import _ZooKeeperMutex
                 return try await lock.tryAcquire()
             }
             // Wait until the attempt is first in the local queue.
-            while hasFinished.current == nil, !Task.isCancelled,
-                session.health.queuedCalls == 0
-            {
-                await Task.yield()
-            }
+            try await waitUntil { hasFinished.current != nil || session.health.queuedCalls > 0 }
             let next = Task { try await lock.acquire() }
             let error = await #expect(throws: LockError.self) { try await attempt.value }
             #expect(error?.session?.code == .requestTimedOut)
@@ -221,14 +217,14 @@ import _ZooKeeperMutex
                             tokens.append(lease.fencingToken)
                             await lease.release()
                         }
-                        while waiting.value <= number, !Task.isCancelled { await Task.yield() }
+                        try await waitUntil { waiting.value > number }
                     }
                     try await ensemble.expireSession(of: client)
                     try await Task.sleep(for: .seconds(60))
                 }
             }
             #expect(error == .lost(lock.path, .sessionExpired, token: tokens.all[0]))
-            while tokens.all.count < 6, !Task.isCancelled { await Task.yield() }
+            try await waitUntil { tokens.all.count >= 6 }
             #expect(order.all == Array(0..<5))
             #expect(zip(tokens.all, tokens.all.dropFirst()).allSatisfy { $0 < $1 })
             try await waitForChildren(of: lock, count: 0)
@@ -326,8 +322,9 @@ import _ZooKeeperMutex
         let client = try await MemoryEnsemble().connect()
         let lock = try client.lock("/lock", options: options(10, linger: .seconds(60)))
         let lease = try await lock.acquire()
-        let tasks = (0..<5).map { _ in Task { try await lock.acquire() } }
-        await Task.yield()
+        let waiting = Counter()
+        let tasks = (0..<5).map { _ in Task { try await lock.acquire { _ in waiting.add() } } }
+        try await waitUntil { waiting.value >= 5 }
         await client.close()
         for task in tasks {
             let error = await #expect(throws: LockError.self) { try await task.value }

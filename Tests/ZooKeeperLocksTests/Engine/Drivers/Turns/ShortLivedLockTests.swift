@@ -39,7 +39,7 @@ import ZooKeeperTestKit
                         tokens.append(lease.fencingToken)
                         await lease.release()
                     }
-                    while waiting.value <= number, !Task.isCancelled { await Task.yield() }
+                    try await waitUntil { waiting.value > number }
                 }
                 #expect(try await client.children(NodePath("/lock")).count == 1)
                 await first.release()
@@ -73,7 +73,7 @@ import ZooKeeperTestKit
             for number in 0..<100 {
                 try await client.lock("/locks/\(number)", options: options(linger: linger)).withLock { _ in }
             }
-            while ProcessTurns.count(of: client) > 0 { try await Task.sleep(for: .milliseconds(5)) }
+            try await waitUntil { ProcessTurns.count(of: client) == 0 }
             for number in [0, 99] {
                 try await waitForChildren(of: NodePath("/locks/\(number)"), client, count: 0)
             }
@@ -89,7 +89,7 @@ import ZooKeeperTestKit
             try await client.lock("/lock", options: options(linger: .seconds(600))).withLock { _ in }
             await client.close()
         }
-        while weakClient != nil { try await Task.sleep(for: .milliseconds(5)) }
+        try await waitUntil { weakClient == nil }
     }
 
     /// The timer of the first turn's linger time is still set during the second turn.
@@ -111,8 +111,6 @@ import ZooKeeperTestKit
             await client.close()
             await lease.release()
         }
-        let limit = ContinuousClock.now + .seconds(30)
-        while weakClient != nil, .now < limit { try await Task.sleep(for: .milliseconds(5)) }
-        #expect(weakClient == nil)
+        try await waitUntil(within: .seconds(30)) { weakClient == nil }
     }
 }
