@@ -11,11 +11,11 @@ let isPortable = Context.environment["ZOOKEEPER_LOCKS_PORTABLE"] == "1"
 let isPortable = true
 #endif
 
-/// The tests to build. `all` adds the slow tests with real servers. So does `integration`, which also omits the unit
-/// tests that do not depend on the transports, so that CI compiles them only once.
-/// `thorough` builds the same tests as the default. All three run the costly searches in full; see `TestSelection`.
+/// The tests to build. `thorough` adds the simulation and the tests of the tools, and `all` also adds the slow tests
+/// with real servers. Both run the costly searches in full; see `TestSelection`.
 let testSelection = Context.environment["ZOOKEEPER_LOCKS_TESTS"]
-let includesSlowTests = testSelection == "all" || testSelection == "integration"
+let includesSlowTests = testSelection == "all"
+let includesThoroughTests = includesSlowTests || testSelection == "thorough"
 
 /// The transport traits that are enabled by default. `ZOOKEEPER_LOCKS_TRANSPORTS=all` enables both in every package of
 /// this repository, so that the tests, the soak test and the benchmarks can select one at run time.
@@ -253,23 +253,33 @@ if !isPortable {
             path: "examples/LeaderElection",
             swiftSettings: settings
         ),
-        // A worker process that the tests kill.
-        .executableTarget(
-            name: "test-worker",
-            dependencies: ["_ZooKeeperProcessControl", "ZooKeeper", "ZooKeeperLocks", .logging],
-            path: "Tests/Programs/Worker",
-            swiftSettings: settings),
-        // The worker that represents this library in the interoperability tests.
-        .executableTarget(
-            name: "interop-worker",
-            dependencies: ["ZooKeeper", "ZooKeeperLocks", .logging],
-            path: "Tests/Programs/Interop/swift",
-            swiftSettings: settings),
+        // Tests with real servers and real processes.
+        .testTarget(
+            name: "IntegrationTests",
+            dependencies: [
+                "_ZooKeeperMutex", "_ZooKeeperProcessControl", "TestSupport", "ZooKeeper", "ZooKeeperFaultKit",
+                "ZooKeeperLocks",
+                "ZooKeeperTestKit", "fair-queue", "leader-election", "zklock", .logging, .subprocess,
+                .product("MetricsTestKit", of: "swift-metrics", with: "MetricsSupport"),
+            ] + (includesSlowTests ? ["test-worker"] : []),
+            // Everything but `Smoke` and `Support`.
+            exclude: includesSlowTests
+                ? [] : ["Client", "Examples", "Locks", "Recipes", "Security", "TestKit", "Zklock"],
+            swiftSettings: baseSettings
+        ),
+    ]
+}
+
+if !isPortable && includesThoroughTests {
+    package.targets += [
         .testTarget(
             name: "SimulationTests",
             dependencies: ["_ZooKeeperMutex", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit"],
             // Optimize even in debug builds, because a search visits hundreds of thousands of states.
             swiftSettings: settings + [.unsafeFlags(["-O"])]),
+        .testTarget(
+            name: "TestSupportTests", dependencies: ["TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit"],
+            swiftSettings: settings),
         .testTarget(name: "ToolArgumentsTests", dependencies: ["_ZooKeeperToolArguments"], swiftSettings: settings),
         .testTarget(
             name: "ZooKeeperFaultKitTests",
@@ -293,25 +303,17 @@ if !isPortable {
             ],
             swiftSettings: settings
         ),
-        // Tests with real servers and real processes.
-        .testTarget(
-            name: "IntegrationTests",
-            dependencies: [
-                "_ZooKeeperMutex", "_ZooKeeperProcessControl", "TestSupport", "ZooKeeper", "ZooKeeperFaultKit",
-                "ZooKeeperLocks",
-                "ZooKeeperTestKit", "fair-queue", "leader-election", "test-worker", "zklock", .logging, .subprocess,
-                .product("MetricsTestKit", of: "swift-metrics", with: "MetricsSupport"),
-            ],
-            // Everything but `Smoke` and `Support`.
-            exclude: includesSlowTests
-                ? [] : ["Client", "Examples", "Locks", "Recipes", "Security", "TestKit", "Zklock"],
-            swiftSettings: baseSettings
-        ),
     ]
 }
 
 if !isPortable && includesSlowTests {
     package.targets += [
+        // A worker process that the tests kill.
+        .executableTarget(
+            name: "test-worker",
+            dependencies: ["_ZooKeeperProcessControl", "ZooKeeper", "ZooKeeperLocks", .logging],
+            path: "Tests/Programs/Worker",
+            swiftSettings: settings),
         // Fault-injection tests with real servers.
         .testTarget(
             name: "FaultTests",
@@ -321,6 +323,12 @@ if !isPortable && includesSlowTests {
             ],
             swiftSettings: baseSettings
         ),
+        // The worker that represents this library in the interoperability tests.
+        .executableTarget(
+            name: "interop-worker",
+            dependencies: ["ZooKeeper", "ZooKeeperLocks", .logging],
+            path: "Tests/Programs/Interop/swift",
+            swiftSettings: settings),
         // Tests against processes that use other ZooKeeper libraries.
         .testTarget(
             name: "InteropTests",
@@ -330,9 +338,4 @@ if !isPortable && includesSlowTests {
             swiftSettings: baseSettings
         ),
     ]
-}
-
-if testSelection == "integration" {
-    let selected = ["ZooKeeperTests", "IntegrationTests", "FaultTests", "InteropTests"]
-    package.targets.removeAll { $0.isTest && !selected.contains($0.name) }
 }

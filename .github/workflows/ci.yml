@@ -4,12 +4,15 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 # Each `check` job runs one stage of .ci/run, so a failure can be reproduced locally with the same command.
@@ -40,6 +43,24 @@ jobs:
         uses: docker://rhysd/actionlint:1.7.12
       - run: .ci/run ${{ matrix.stage }}
 
+  # The repository has no Package.resolved and this job has no cache, so it uses the newest allowed dependencies.
+  extended:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    container:
+      image: swift:6.3-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update -q && apt-get install -qy --no-install-recommends python3 python3-venv
+      - run: .ci/run extended
+
   arm64:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 45
@@ -49,7 +70,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
-      - run: .ci/run unit
+      - run: ./zk-config/setup && swift test -debug-info-format none
       - run: ZOOKEEPER_LOCKS_TESTS=thorough ZOOKEEPER_LOCKS_TRANSPORTS=all swift test -debug-info-format none
 
   # The oldest supported compiler.
@@ -69,7 +90,7 @@ jobs:
           git config --global --add safe.directory '*'
           apt-get update -q && apt-get install -qy --no-install-recommends python3
       - run: Tests/Checks/new-package -c release
-      - run: swift test
+      - run: ZOOKEEPER_LOCKS_TESTS=thorough swift test
       - run: swift build --enable-all-traits
 
   # These platforms have no usable C client, so each job takes a lock over the SwiftNIO transport.

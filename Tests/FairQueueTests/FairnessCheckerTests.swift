@@ -183,7 +183,7 @@ struct FairnessCheckerTests {
     }
 
     /// The checker must not compare every pair of turns.
-    @Test(.costly, .cpuBound) func longHistoryIsCheckedQuickly() {
+    @Test(.cpuBound) func longHistoryIsCheckedQuickly() {
         expectLinearCost(upTo: 50_000, checkFairHistory)
     }
 

@@ -1,6 +1,4 @@
 import FoundationEssentials
-import TestSupport
-import Testing
 
 /// Determines how much simulation to run: a small sample in a debug build, where it is one test among many, and the
 /// full set in a release build. Environment variables can request more; see Tests/README.md.
@@ -10,12 +8,6 @@ enum Budget {
     #else
     static let isFull = true
     #endif
-
-    /// Whether to reduce the sample further for a plain `swift test`. Any of the variables below prevents that, so a
-    /// command that replays a failure never skips it.
-    static let isQuick =
-        !isFull && !TestSelection.isThorough
-        && !ProcessInfo.processInfo.environment.keys.contains { $0.hasPrefix("SIMULATION_") }
 
     private static func variable(_ name: String) -> String? {
         let value = ProcessInfo.processInfo.environment[name]
@@ -37,9 +29,4 @@ enum Budget {
     }
     /// `SIMULATION_MINUTES`: the time limit for running a seed range, shared by all profiles.
     static var minutes: Int? { variable("SIMULATION_MINUTES").flatMap { Int($0) } }
-}
-
-extension Trait where Self == ConditionTrait {
-    /// For searches that the quick tests skip.
-    static var costlySearch: Self { .costly(runsIf: !Budget.isQuick) }
 }

@@ -147,7 +147,7 @@ extension SimulationTests {
                 title: "3 clients, 1 gives up", bounds: .init(clients: [0, 1, 2], breaks: 0, cancellations: 1, lag: 2)),
         ]
 
-        @Test(.costlySearch) func noReachableStateViolatesAnInvariant() async {
+        @Test func noReachableStateViolatesAnInvariant() async {
             var sum = 0
             let start = ContinuousClock.now
             for var search in Self.cases where Budget.isFull || search.isSmall {
@@ -177,7 +177,7 @@ extension SimulationTests {
         }
 
         /// Injects one bug at a time into the read-write lock and the semaphore. The search must detect each of them.
-        @Test(.costlySearch) func searchDetectsInjectedRecipeBugs() async {
+        @Test func searchDetectsInjectedRecipeBugs() async {
             var readers = InjectedBugs.none
             readers.letsReadersOvertakeWriters = true
             var one = InjectedBugs.none
@@ -222,7 +222,7 @@ extension SimulationTests {
         }
 
         /// Removes one precondition of the uncontended fast path at a time. The search must detect each omission.
-        @Test(.costlySearch) func searchDetectsInjectedFastPathBugs() async {
+        @Test func searchDetectsInjectedFastPathBugs() async {
             var gaps = Self.immediateFastPath
             gaps.ignoresSequenceGaps = true
             var parents = Self.immediateFastPath
@@ -254,7 +254,7 @@ extension SimulationTests {
         }
 
         /// A waiter that shares a watch before the server has set it is never notified if the watch request fails.
-        @Test(.costlySearch) func searchDetectsSharingOfUnconfirmedWatch() async {
+        @Test func searchDetectsSharingOfUnconfirmedWatch() async {
             var bounds = SmallWorld.Bounds(clients: [0, 0, 0], breaks: 0, cancellations: 1, lag: 1)
             bounds.joinsWatchesTooEarly = true
             await expectViolation("watch shared while its request is pending", bounds, .none)

@@ -57,7 +57,7 @@ extension SimulationTests {
             .init(isConfirmed: false, pings: 30, relays: 30, isGuaranteed: false),
         ]
 
-        @Test(.costlySearch, arguments: Budget.isFull ? cases : cases.filter(\.runsInDebugBuild))
+        @Test(arguments: Budget.isFull ? cases : cases.filter(\.runsInDebugBuild))
         func sessionOutlivesLeaseUnderToleratedDelays(lateness: Lateness) async {
             var runner = ScheduleRunner { lateness.setting(seed: $0) }
             runner.stopsAtFirst = false

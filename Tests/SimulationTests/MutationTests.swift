@@ -6,7 +6,7 @@ extension SimulationTests {
     /// Injects one bug at a time and checks that a schedule detects it. Without the bug, the same schedules must find
     /// no violation.
     @Suite(.serialized) struct MutationTests {
-        @Test(.costlySearch, arguments: Budget.mutation.map { [$0] } ?? Mutation.allCases) func injectedBugIsDetected(
+        @Test(arguments: Budget.mutation.map { [$0] } ?? Mutation.allCases) func injectedBugIsDetected(
             mutation: Mutation
         ) async {
             var runner = ScheduleRunner(injectedBugs: mutation.injectedBugs) { mutation.setting(seed: $0) }
@@ -16,7 +16,7 @@ extension SimulationTests {
                 if Budget.isFull { summary = await runner.run(1..<3000) }
                 let next =
                     summary.failures.first.map { "use seed \($0.seed) instead" }
-                    ?? "to find a new seed, run SIMULATION_MUTATION=\(mutation.rawValue) swift test -c release --filter MutationTests"
+                    ?? "to find a new seed, run SIMULATION_MUTATION=\(mutation.rawValue) ZOOKEEPER_LOCKS_TESTS=thorough swift test -c release --filter MutationTests"
                 Issue.record("seed \(mutation.knownSeed) no longer exposes \(mutation.rawValue); \(next)")
             }
             guard let failure = summary.failures.first else {

@@ -19,7 +19,7 @@ extension SimulationTests {
                 let kinds = Budget.profile == nil ? Profile.allCases.count : 1
                 runner.end = start + .seconds(minutes * 60 / kinds)
             }
-            let summary = await runner.run(Budget.seeds ?? 1..<UInt64(1 + (Budget.isQuick ? 1 : profile.schedules)))
+            let summary = await runner.run(Budget.seeds ?? 1..<UInt64(1 + profile.schedules))
             print(
                 "\(profile.rawValue): \(summary.schedules) schedules, \(summary.grants) grants (\(summary.grantsWithoutList) without a listing),",
                 "\(summary.watchesJoined) watches shared, \(summary.sessionsEnded) sessions lost,",
@@ -32,14 +32,12 @@ extension SimulationTests {
                 Issue.record(
                     """
                     seed \(failure.seed): \(failure.violations.joined(separator: "; "))
-                    SIMULATION_PROFILE=\(profile.rawValue) SIMULATION_SEED=\(failure.seed) swift test --filter RandomScheduleTests
+                    SIMULATION_PROFILE=\(profile.rawValue) SIMULATION_SEED=\(failure.seed) ZOOKEEPER_LOCKS_TESTS=thorough swift test --filter RandomScheduleTests
                     """)
             }
             #expect(summary.grants > summary.schedules)
             // This happens once in thousands of schedules, but even a small sample may contain one.
             #expect(summary.outsideGuarantee <= 1 + summary.schedules / 1000)
-            // A single schedule need not reach the situations below.
-            if Budget.isQuick { return }
             if profile == .oldPath { #expect(summary.renewals > summary.schedules / 3) }
             if profile == .tries { #expect(summary.rejectedTries > summary.schedules) }
             if profile == .shared { #expect(summary.watchesJoined > summary.schedules) }
@@ -64,7 +62,7 @@ extension SimulationTests {
                 (setting.confirmed, setting.length) = (seed % 7 == 0, 6000)
                 return setting
             }
-            let summary = await runner.run(1..<(Budget.isFull ? 501 : Budget.isQuick ? 4 : 31))
+            let summary = await runner.run(1..<(Budget.isFull ? 501 : 31))
             print(
                 "\(summary.schedules) schedules, \(summary.grantsPostponedAfterGap) grants postponed after a long gap,",
                 "\(summary.reconnectsAfterGap) reconnects for a new lease")
@@ -97,7 +95,7 @@ extension SimulationTests {
                 #expect(world.checker.reconnectsAfterGap == (reconnects ? 1 : 0))
                 return world.now - end
             }
-            for seed in 1...UInt64(Budget.isQuick ? 1 : 10) {
+            for seed in 1...UInt64(10) {
                 let (with, without) = (
                     grantDelay(seed: seed, reconnects: true), grantDelay(seed: seed, reconnects: false)
                 )

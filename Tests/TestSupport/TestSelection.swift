@@ -7,11 +7,9 @@ import Foundation
 #endif
 
 /// Decides whether the costly searches and sweeps run in full. A plain `swift test` skips them or checks a sample.
-///
-/// The decision is made at run time, so changing it compiles nothing.
 package enum TestSelection {
     /// Whether `ZOOKEEPER_LOCKS_TESTS` selects more than the quick tests.
-    package static let isThorough = ["thorough", "integration", "all"].contains(
+    package static let isThorough = ["thorough", "all"].contains(
         ProcessInfo.processInfo.environment["ZOOKEEPER_LOCKS_TESTS"])
 
     /// Returns `full`, or `quick` in the quick tests.
@@ -25,9 +23,9 @@ package enum TestSelection {
 
 extension Trait where Self == ConditionTrait {
     /// For tests that need too much CPU time for the quick tests.
-    package static var costly: Self { costly(runsIf: TestSelection.isThorough) }
-
-    package static func costly(runsIf isSelected: Bool) -> Self {
-        .enabled(if: isSelected, "Too slow for the quick tests. Run it with ZOOKEEPER_LOCKS_TESTS=thorough swift test.")
+    package static var costly: Self {
+        .enabled(
+            if: TestSelection.isThorough,
+            "Too slow for the quick tests. Run it with ZOOKEEPER_LOCKS_TESTS=thorough swift test.")
     }
 }

@@ -39,7 +39,7 @@ import Testing
         try JSONDecoder().decode(Dump.self, from: Data(Zklock._dumpHelp().utf8)).command.all.dropFirst().map { $0 }
     }
 
-    @Test(.costly) func manPageListsEverySubcommandOptionAndExitStatus() throws {
+    @Test func manPageListsEverySubcommandOptionAndExitStatus() throws {
         let lines = Set(try page().split(separator: "\n").map(String.init))
         let commands = try commands()
         #expect(commands.count >= 9)
@@ -55,7 +55,7 @@ import Testing
         for status in ExitStatus.allCases { #expect(lines.contains(".It \(status.rawValue)")) }
     }
 
-    @Test(.costly) func manPageMentionsOnlyExistingOptions() throws {
+    @Test func manPageMentionsOnlyExistingOptions() throws {
         let names = try commands().flatMap { $0.arguments ?? [] }.flatMap { $0.names ?? [] }.map(\.name)
         // ArgumentParser adds this option itself.
         let known = Set(names + ["generate-completion-script"])

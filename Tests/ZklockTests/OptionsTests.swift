@@ -80,7 +80,7 @@ import ZooKeeper
     ]
 
     /// Each case is slow, because a debug build of the parser validates all option groups again.
-    @Test(arguments: TestSelection.sample(oneIn: 20, of: invalidArguments))
+    @Test(arguments: invalidArguments)
     func invalidArgumentsProduceAUsageError(arguments: [String], text: String) {
         let error = #expect(throws: (any Error).self) { _ = try Zklock.parseAsRoot(arguments) }
         guard let error else { return }

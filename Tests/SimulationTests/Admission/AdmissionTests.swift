@@ -24,7 +24,7 @@ extension SimulationTests {
             }
         }
 
-        @Test(.costlySearch) func smallProgramsKeepTheLimitAndTheirOrderAndNeverDeadlock() async {
+        @Test func smallProgramsKeepTheLimitAndTheirOrderAndNeverDeadlock() async {
             var setups: [AdmissionWorld.Setup] = []
             for family in Self.families {
                 for tasks in Self.choices(family.taskCount, of: family.programs[...]) {
@@ -57,7 +57,7 @@ extension SimulationTests {
             #expect(result.violation?.hasPrefix("deadlock") == true)
         }
 
-        @Test(.costlySearch, arguments: Rule.allCases) func removingARuleBreaksItsProperty(rule: Rule) async {
+        @Test(arguments: Rule.allCases) func removingARuleBreaksItsProperty(rule: Rule) async {
             #expect(await Background.run { Self.propertyHolds(of: rule, removing: nil) })
             #expect(await Background.run { !Self.propertyHolds(of: rule, removing: rule) })
         }
@@ -104,7 +104,7 @@ extension SimulationTests {
             return AdmissionLoad(calls, until: 3_000, removing: removed).grantCount(in: 2_000..<3_000)
         }
 
-        @Test(.costlySearch, arguments: [(5, 1_000), (2, 100), (3, 50)]) func overloadKeepsTheThroughput(
+        @Test(arguments: [(5, 1_000), (2, 100), (3, 50)]) func overloadKeepsTheThroughput(
             load: Int, timeout: Int
         ) async {
             let grants = await Background.run { Self.throughput(load: load, timeout: timeout) }
@@ -124,8 +124,7 @@ extension SimulationTests {
             #expect(lengths.allSatisfy { avoids ? (30...65).contains($0) : $0 > 100 })
         }
 
-        @Test(.costlySearch, arguments: [false, true]) func surplusCallsForAHotLockExpireInTheClient(avoids: Bool) async
-        {
+        @Test(arguments: [false, true]) func surplusCallsForAHotLockExpireInTheClient(avoids: Bool) async {
             let (grants, longest) = await Background.run {
                 let calls = (0..<6_000).map {
                     Call(arrival: $0, path: "/hot", hold: 3, timeout: 1_000, avoidsLongQueue: avoids)

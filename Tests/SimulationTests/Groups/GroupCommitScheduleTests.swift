@@ -21,7 +21,7 @@ extension SimulationTests {
         @Test func schedulesKeepExclusionAndTokenOrderAndLeaveNothingBehind() async {
             let seeds =
                 Budget.seed.map { $0..<$0 + 1 } ?? Budget.seeds
-                ?? 1..<(Budget.isFull ? 50_001 : Budget.isQuick ? 41 : 201)
+                ?? 1..<(Budget.isFull ? 50_001 : 201)
             var (grants, fastPathGrants, shared, failed, lost) = (0, 0, 0, 0, 0)
             var failedCleanups = 0
             for seed in seeds {

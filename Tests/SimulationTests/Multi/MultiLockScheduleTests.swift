@@ -123,7 +123,7 @@ extension SimulationTests {
             )
             if let (seed, violation) = summary.failure {
                 Issue.record(
-                    "seed \(seed): \(violation); for a trace, run SIMULATION_SEED=\(seed) swift test --filter MultiLockScheduleTests"
+                    "seed \(seed): \(violation); for a trace, run SIMULATION_SEED=\(seed) ZOOKEEPER_LOCKS_TESTS=thorough swift test --filter MultiLockScheduleTests"
                 )
             }
             #expect(summary.groupBodies > summary.schedules)
@@ -163,7 +163,7 @@ extension SimulationTests {
             }
         }
 
-        @Test(.costlySearch, arguments: Mutation.allCases) func injectedBugCausesDetectedDeadlock(mutation: Mutation)
+        @Test(arguments: Mutation.allCases) func injectedBugCausesDetectedDeadlock(mutation: Mutation)
             async throws
         {
             let seeds = Budget.seeds ?? 1..<2001

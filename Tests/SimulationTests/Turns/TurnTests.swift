@@ -27,7 +27,7 @@ extension SimulationTests {
             var (grants, losses, withdrawals) = (0, 0, 0)
             let seeds =
                 Budget.seed.map { $0..<$0 + 1 } ?? Budget.seeds
-                ?? 1..<(Budget.isFull ? 20_001 : Budget.isQuick ? 41 : 301)
+                ?? 1..<(Budget.isFull ? 20_001 : 301)
             for seed in seeds {
                 var world = TurnWorld(seed: seed, rules: .none)
                 let violations = world.run()
