@@ -25,7 +25,10 @@ end_step() {
 # Stops the remaining background jobs, and prints the time of each step.
 finish() {
     local job
-    for job in "${background[@]}"; do kill -- "-$job" 2>/dev/null || true; done
+    for job in "${background[@]}"; do
+        # A job that has already ended may have failed too.
+        kill -- "-$job" 2>/dev/null || wait "$job" || tail -n 40 "$scratch/$job.log"
+    done
     end_step
     if [ -e "$scratch/times" ]; then
         printf '\n%6s %6s  %s\n' Start Time Step
@@ -42,6 +45,12 @@ once() {
         "$name"
         touch "$scratch/$name.done"
     done
+}
+
+# Makes `once` call the given functions again.
+forget() {
+    local name
+    for name in "$@"; do rm -f "$scratch/$name.done"; done
 }
 
 # Calls the given functions in order, in a job that ends at the first failure. With --idle, the job gets only the CPU time
@@ -80,7 +89,7 @@ wait_for_background() {
 run_tests() {
     local log=$scratch/tests.log
     if "$@" 2>&1 | tee "$log"; then
-        echo "Attempts repeated after a stall: $(grep -c 'is inconclusive' "$log")"
+        echo "Attempts repeated after a stall: $(grep -ac 'is inconclusive' "$log")"
         grep -qE 'Test run with [1-9][0-9]* tests? ' "$log" && return
         echo "No test ran: $*" >&2
         exit 1

@@ -70,8 +70,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
-      - run: ./zk-config/setup && swift test -debug-info-format none
-      - run: ZOOKEEPER_LOCKS_TESTS=thorough ZOOKEEPER_LOCKS_TRANSPORTS=all swift test -debug-info-format none
+      - run: ./zk-config/setup && ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS=1 swift test -debug-info-format none
+      - run: .ci/run unit
 
   # The oldest supported compiler.
   swift-6-2:

@@ -125,6 +125,7 @@ extension FaultTests {
                         await proxy.refuse()
                         await proxy.cut()
                         #expect(await events.next() == .suspended, .timing)
+                        #expect(lease.validUntil - .now < timeout)
                         #expect(await events.next() == .lost(.leaseExpired), .timing)
                         let outage = ContinuousClock.now - start
                         print("without a connection the lease lasted \(outage / timeout) of the session timeout")
@@ -162,7 +163,7 @@ extension FaultTests {
                             try await lock.withLock { lease in
                                 #expect(inside.add() == 1)
                                 defer { inside.add(-1) }
-                                #expect(grants.all.allSatisfy { $0.token < lease.fencingToken })
+                                #expect(grants.all.allSatisfy { $0.rank < rank && $0.token < lease.fencingToken })
                                 grants.append((rank, lease.fencingToken))
                                 try await Task.sleep(for: .milliseconds(50))
                             }

@@ -17,6 +17,8 @@ package final class SchedulingDelayMonitor: Sendable {
     private struct State {
         var worst = Duration.zero
         var isStopped = false
+        /// When the monitor's thread should next run. A test can resume from a stall before that thread does.
+        var due = ContinuousClock.now + SchedulingDelayMonitor.step
         /// When the pending probe task was created, or `nil` if none is waiting to run.
         var probeTaskStart: ContinuousClock.Instant?
     }
@@ -29,11 +31,11 @@ package final class SchedulingDelayMonitor: Sendable {
         DetachedThread.start("lateness") { [self] in
             var isStopped = false
             while !isStopped {
-                let due = ContinuousClock.now + Self.step
                 usleep(UInt32(Self.step.milliseconds * 1000))
                 let needsProbeTask: Bool
                 (isStopped, needsProbeTask) = state.withLock { state in
-                    state.worst = max(state.worst, .now - due)
+                    state.worst = max(state.worst, .now - state.due)
+                    state.due = .now + Self.step
                     guard !state.isStopped, state.probeTaskStart == nil else { return (state.isStopped, false) }
                     state.probeTaskStart = .now
                     return (false, true)
@@ -52,7 +54,18 @@ package final class SchedulingDelayMonitor: Sendable {
 
     /// The longest scheduling delay of a thread or task so far.
     package var worst: Duration {
-        state.withLock { state in max(state.worst, state.probeTaskStart.map { .now - $0 } ?? .zero) }
+        state.withLock { state in
+            state.isStopped ? state.worst : max(state.worst, .now - min(state.due, state.probeTaskStart ?? state.due))
+        }
+    }
+
+    /// Checks a bound on which safety depends. A stall excuses an overrun only if it was long enough to explain it.
+    package func expectDelay(
+        _ delay: Duration, below bound: Duration, sourceLocation: SourceLocation = #_sourceLocation
+    ) {
+        // Several threads run one after another, and each of them may have been delayed.
+        #expect(delay < bound + worst * 4, sourceLocation: sourceLocation)
+        #expect(delay < bound, .timing, sourceLocation: sourceLocation)
     }
 
     package func stop() {

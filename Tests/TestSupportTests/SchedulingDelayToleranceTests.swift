@@ -51,6 +51,13 @@ import ZooKeeperTestKit
         #expect(outcome == (isStalled ? Outcome(attempts: 2, failures: 0) : Outcome(attempts: 1, failures: 1)))
     }
 
+    @Test(.runsInOwnProcess) func latenessInAChildProcessIsExcused() async throws {
+        let outcome = try await outcome {
+            if $0 == 1 { await #expect(processExitsWith: .success) { Issue.record(.timing) } }
+        }
+        #expect(outcome == Outcome(attempts: 2, failures: 0))
+    }
+
     @Test func latenessFailsTheLastAttempt() async throws {
         let outcome = try await outcome { _ in try await waitUntil(within: .zero) { false } }
         #expect(outcome == Outcome(attempts: 6, failures: 1))

@@ -162,7 +162,8 @@ import ZooKeeperTestKit
             #expect(error?.code == .requestTimedOut)
             #expect(error?.outcomeIsUnknown == true)
             #expect(error?.isRetriable == true)
-            #expect(elapsed > .milliseconds(290) && elapsed < .seconds(2), .timing("\(elapsed)"))
+            #expect(elapsed > .milliseconds(290))
+            #expect(elapsed < .seconds(2), .timing("\(elapsed)"))
             try server.resume()
             // The server executed the request anyway, and its late response is harmless.
             #expect(try await retryingTimeouts { () throws(ZooKeeperError) in try await client.exists(late) } != nil)

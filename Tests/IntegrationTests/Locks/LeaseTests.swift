@@ -334,23 +334,25 @@ import ZooKeeperTestKit
     func leaseSurvivesSaturatedThreadPool() async throws {
         _ = try await withServer { server, _ in
             await #expect(processExitsWith: .success) { [servers = server.connectString as String] in
-                try await ZooKeeperClient.with(.quiet(servers).with(sessionTimeout: .seconds(2))) { client in
-                    let lease = try await client.lock("/lock").acquire()
-                    let end = ContinuousClock.now + .seconds(6)
-                    // Start more tasks than the cooperative pool has threads, so that no other Swift task can run.
-                    await withTaskGroup(of: Bool.self) { group in
-                        for _ in 0..<16 {
-                            group.addTask {
-                                var isHeld = true
-                                while ContinuousClock.now < end { isHeld = isHeld && lease.isHeld }
-                                return isHeld
+                // A thrown error would crash the process, so record it instead.
+                await #expect(throws: Never.self, .timing) {
+                    try await ZooKeeperClient.with(.quiet(servers).with(sessionTimeout: .seconds(2))) { client in
+                        let lease = try await client.lock("/lock").acquire()
+                        let end = ContinuousClock.now + .seconds(6)
+                        // Start more tasks than the cooperative pool has threads, so that no other Swift task can run.
+                        await withTaskGroup(of: Bool.self) { group in
+                            for _ in 0..<16 {
+                                group.addTask {
+                                    var isHeld = true
+                                    while ContinuousClock.now < end { isHeld = isHeld && lease.isHeld }
+                                    return isHeld
+                                }
                             }
+                            for await isHeld in group { #expect(isHeld, .timing) }
                         }
-                        for await isHeld in group { #expect(isHeld, .timing) }
+                        try await lease.proveHeld()
+                        await lease.release()
                     }
-                    if lease.isHeld { try await lease.proveHeld() }
-                    #expect(lease.isHeld, .timing)
-                    await lease.release()
                 }
             }
         }

@@ -130,6 +130,12 @@ struct PermitHistory {
 
     private var events: [(time: Int64, event: Event)] = []
     private var validityChanges: [(time: Int64, change: Int)] = []
+    private var openLeases: [Holder: (start: Int64, expiry: Int64)] = [:]
+
+    private mutating func endLease(of holder: Holder, at time: Int64) {
+        guard let lease = openLeases.removeValue(forKey: holder), lease.start < min(time, lease.expiry) else { return }
+        validityChanges += [(lease.start, 1), (min(time, lease.expiry), -1)]
+    }
 
     init(_ text: String) throws {
         for line in text.split(separator: "\n") {
@@ -139,11 +145,16 @@ struct PermitHistory {
             else { continue }
             let holder = Holder(process: process, contender: contender)
             switch parts[3] {
-            case "begin": events.append((time, .begin(holder)))
-            case "end": events.append((time, .end(holder)))
-            case "kill": events.append((time, .kill(process)))
-            case "valid": validityChanges.append((time, 1))
-            case "invalid": validityChanges.append((time, -1))
+            case "begin":
+                events.append((time, .begin(holder)))
+                openLeases[holder] = (time, time)
+            case "expiry": openLeases[holder]?.expiry = time
+            case "end":
+                events.append((time, .end(holder)))
+                endLease(of: holder, at: time)
+            case "kill":
+                events.append((time, .kill(process)))
+                for holder in openLeases.keys where holder.process == process { endLease(of: holder, at: time) }
             default: break
             }
         }

@@ -33,8 +33,7 @@ import ZooKeeperTestKit
 
     /// Returns the summary, and expects it to report no safety violation.
     private func safeSummary(of lines: [Line]) throws -> Line {
-        let summary = try #require(lines.last)
-        try #require(summary.event == "summary")
+        let summary = try #require(lines.last { $0.event == "summary" }, .timing("the demonstration ended early"))
         #expect(summary.fifoViolations == 0)
         #expect(summary.overlaps == 0)
         #expect(summary.tokensRising == true)
@@ -58,6 +57,7 @@ import ZooKeeperTestKit
         #expect(lines.count { $0.event == "released" } == 60)
         #expect(lines.contains { $0.event == "queued" && ($0.ahead ?? 0) > 0 })
         #expect(lines.allSatisfy { $0.event == "summary" || ($0.node?.contains("-lock-") ?? false) })
+        #expect(lines.last?.event == "summary")
         #expect(try safeSummary(of: lines).acquisitions == 60)
     }
 
@@ -99,11 +99,11 @@ import ZooKeeperTestKit
         let cut = try #require(lines.first { $0.event == "followerCutOff" }?.timeMs)
         #expect(cut < stopped, .timing)
         let next = try #require(
-            lines.first { $0.event == "acquired" && ($0.token ?? 0) > (cancelled.token ?? .max) })
+            lines.first { $0.event == "acquired" && ($0.token ?? 0) > (cancelled.token ?? .max) }, .timing)
         #expect(try #require(next.timeMs, .timing) > stopped, .timing)
         #expect(next.worker != cancelled.worker, .timing)
         // The worker takes its remaining turns after the partition heals.
-        #expect(lines.contains { $0.event == "partitionHealed" })
+        #expect(lines.contains { $0.event == "partitionHealed" }, .timing)
         #expect(lines.count { $0.event == "acquired" && $0.worker == cancelled.worker } == 3, .timing)
         #expect(lines.count { $0.event == "released" } == 17, .timing)
         #expect(summary.acquisitions == 18, .timing)

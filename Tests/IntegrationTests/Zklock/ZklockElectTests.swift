@@ -72,6 +72,8 @@ import ZooKeeperTestKit
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50))) func leaderStopsDuringAnOutageAndIsReelectedAfterwards()
         async throws
     {
+        let monitor = SchedulingDelayMonitor()
+        defer { monitor.stop() }
         try await TestServer.with { server in
             let zklock = try Zklock(.quiet(server.connectString))
             try await withDirectory { directory in
@@ -85,7 +87,7 @@ import ZooKeeperTestKit
                     try server.pause()
                     let exitDelay = try await StubbornCommand.waitForExit(processes) - start
                     print("server paused: the leader's processes exited after \(exitDelay), session timeout 6 s")
-                    #expect(exitDelay < .seconds(6), .timing)
+                    monitor.expectDelay(exitDelay, below: .seconds(6))
                     begun.append(1)
                     try server.resume()
                 }

@@ -27,6 +27,8 @@ import ZooKeeperTestKit
     }
 
     @Test func allProcessesExitBeforeTheLeaseExpiresWhenTheServerPauses() async throws {
+        let monitor = SchedulingDelayMonitor()
+        defer { monitor.stop() }
         try await TestServer.with { server in
             let zklock = try Zklock(.quiet(server.connectString))
             try await withDirectory { directory in
@@ -39,7 +41,7 @@ import ZooKeeperTestKit
                 )
                 #expect(ended.status == 123, "\(ended.error)")
                 // The session began before the pause, so its lease cannot last a full timeout beyond it.
-                #expect(exitDelay < timeout, .timing)
+                monitor.expectDelay(exitDelay, below: timeout)
                 try server.resume()
             }
         }
@@ -57,7 +59,8 @@ import ZooKeeperTestKit
                     print("node deleted: all processes exited after \(exitDelay)")
                     #expect(ended.status == 123)
                     #expect(ended.error.contains("nodeDeleted"), "\(ended.error)")
-                    #expect(exitDelay > .milliseconds(900) && exitDelay < .seconds(3), .timing)
+                    #expect(exitDelay > .milliseconds(900))
+                    #expect(exitDelay < .seconds(3), .timing)
                 }
             }
         }
@@ -193,6 +196,8 @@ import ZooKeeperTestKit
     }
 
     @Test func commandIsKilledBeforeTheLeaseExpiresIfZklockIsStopped() async throws {
+        let monitor = SchedulingDelayMonitor()
+        defer { monitor.stop() }
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -205,7 +210,7 @@ import ZooKeeperTestKit
                 }
                 print("zklock stopped: all processes exited after \(exitDelay), session timeout 4 s")
                 #expect(ended.status == 123, "\(ended.error)")
-                #expect(exitDelay < .seconds(4), .timing)
+                monitor.expectDelay(exitDelay, below: .seconds(4))
             }
         }
     }

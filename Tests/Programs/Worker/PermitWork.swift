@@ -27,17 +27,11 @@ struct PermitWork: Work {
         while now < end {
             do {
                 try await semaphore.withPermits(timeout: .seconds(30)) { lease in
-                    let start = now
                     record("begin", contender)
+                    recordValidity(of: lease, contender)
                     defer {
+                        recordValidity(of: lease, contender)
                         record("end", contender)
-                        // A stalled body can outlast its lease, so also record the period in which that was valid.
-                        let validEnd = now + min(0, (lease.validUntil - .now).milliseconds)
-                        if start < validEnd {
-                            // One write keeps a kill from separating the two lines.
-                            eventLog.append(
-                                line("valid", contender, at: start) + "\n" + line("invalid", contender, at: validEnd))
-                        }
                     }
                     try await Task.sleep(for: .milliseconds(Int.random(in: 100...400)))
                 }
@@ -50,10 +44,13 @@ struct PermitWork: Work {
 
     private var now: Int64 { ThisProcess.bootTime / 1_000_000 }
 
-    /// Appends a line with the time, process ID, contender and event.
-    private func record(_ event: String, _ contender: Int) { eventLog.append(line(event, contender, at: now)) }
+    /// Records when the lease will expire, because a stalled body can outlast it.
+    private func recordValidity(of lease: Lease, _ contender: Int) {
+        record("expiry", contender, at: now + (lease.validUntil - .now).milliseconds)
+    }
 
-    private func line(_ event: String, _ contender: Int, at time: Int64) -> String {
-        "\(time) \(getpid()) \(contender) \(event)"
+    /// Appends a line with the time, process ID, contender and event.
+    private func record(_ event: String, _ contender: Int, at time: Int64? = nil) {
+        eventLog.append("\(time ?? now) \(getpid()) \(contender) \(event)")
     }
 }

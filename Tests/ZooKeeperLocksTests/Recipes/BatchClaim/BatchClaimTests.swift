@@ -253,10 +253,13 @@ import ZooKeeperTestKit
             let session = client.sessionID
             let events = batch.events
             try await ensemble.disconnect(client)
-            try client.expireLease()
+            #expect(batch.validUntil < .now + client.sessionTimeout)
+            // This is within the stop margin, so the batch is lost now.
+            try client.expireLease(after: .seconds(25))
             var received: [ClaimEvent] = []
             for await event in events { received.append(event) }
             #expect(received == [.suspended, .lost(.leaseExpired)])
+            #expect(.now < batch.validUntil)
             #expect(throws: LockError.self) { try batch.checkHeld("a") }
             try await ensemble.reconnect(client)
             _ = await first(of: client.states) { $0 == .connected }
