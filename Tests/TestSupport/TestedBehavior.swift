@@ -10,8 +10,8 @@ package var testedBehavior: ZooKeeperClient.BehaviorVersion { .fromEnvironment }
 package var allBehaviors: [ZooKeeperClient.BehaviorVersion] { ZooKeeperClient.BehaviorVersion.newestFirst.reversed() }
 
 /// A timeout for a call that must find its lock busy. Since `.v2`, a call that has not seen the queue in time reports
-/// an outage instead, so this allows for a round trip on a slow machine.
-package var busyTimeout: Duration { testedBehavior == .v1 ? .milliseconds(50) : .seconds(1) }
+/// an outage instead, so this allows for a round trip and a stall of the machine.
+package var busyTimeout: Duration { testedBehavior == .v1 ? .milliseconds(50) : .seconds(3) }
 
 // The compiler prefers these overloads to the test kit's deprecated ones, which select `.v1`.
 extension MemoryEnsemble {

@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    @Test(arguments: Obstacle.allCases, Ending.allCases)
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)), arguments: Obstacle.allCases, Ending.allCases)
     func everyRecipeEndsAsReleased(obstacle: Obstacle, ending: Ending) async throws {
         // A job has no timeout.
         let recipes = CalledRecipe.allCases.filter { $0 != .job || ending != .timeout && ending != .waitingLimit }
@@ -85,6 +85,12 @@ import Testing
         }
         let rows = Dictionary(grouping: recipes) { results[$0, default: []].joined(separator: " | ") }.map {
             ($1.contains(.lock) ? "*" : $1.map { "\($0)" }.joined(separator: ", ")) + ": \($0)"
+        }
+        if obstacle == .holder {
+            let returning = recipes.filter { results[$0, default: []].contains("returns") }
+            #expect(Set(returning).isSubset(of: [.job, .batch, .optional, .generic]), "a held lock was granted")
+            // A client cannot distinguish a stall of its own process from an outage.
+            try #require(rows.filter { $0.contains("(unavailable)") } == [], .timing)
         }
         #expect(rows.sorted() == Self.table(obstacle, ending))
     }

@@ -24,6 +24,8 @@ import _ZooKeeperMutex
         let held = try await lock.acquire()
         let waiter = Task.detached { try await lock.withLock { _ in } }
         try await waitForChildren(of: lock, count: 2)
+        // A stall during those requests counts as an outage, which would change the category of a rejection.
+        try await waitUntil { !client.hasRecentOutage }
         try await body()
         await held.release()
         try await waiter.value
