@@ -22,14 +22,22 @@ end_step() {
     current_step=
 }
 
-# Stops the remaining background jobs, and prints the time of each step.
+# A step that is still open when its shell exits has failed or was interrupted.
+end_last_step() {
+    current_step=${current_step:+$current_step: FAILED OR STOPPED}
+    end_step
+}
+
+# Stops the remaining commands, and prints the time of each step.
 finish() {
     local job
     for job in "${background[@]}"; do
         # A job that has already ended may have failed too.
         kill -- "-$job" 2>/dev/null || wait "$job" || tail -n 40 "$scratch/$job.log"
     done
-    end_step
+    for job in $(jobs -p); do kill "$job" 2>/dev/null || true; done
+    wait
+    end_last_step
     if [ -e "$scratch/times" ]; then
         printf '\n%6s %6s  %s\n' Start Time Step
         sort -s -t : -k 1,1n -k 2,2n "$scratch/times"
@@ -62,12 +70,13 @@ in_background() {
         exec >"$scratch/$BASHPID.log" 2>&1 </dev/null
         set +m
         current_step='' placement=' (in the background)'
-        trap end_step EXIT
+        trap end_last_step EXIT
         if [ "$1" = --idle ]; then
             chrt --idle --pid 0 "$BASHPID"
             shift
         fi
         once "$@"
+        end_step
     ) &
     background+=($!)
     set +m
@@ -94,7 +103,7 @@ run_tests() {
         echo "No test ran: $*" >&2
         exit 1
     fi
-    step "failures"
+    printf '\n== failures\n'
     grep -a -A 4 -E 'recorded an issue|error:|Fatal error|exited with' "$log" || tail -n 40 "$log"
     exit 1
 }

@@ -60,6 +60,7 @@ extension FaultTests {
             checker.rules.remove(.orphanNode)
             let verdict = checker.verdict(on: recorder.history)
             print(verdict)
+            // This adds the rules about lateness to the deferred check.
             #expect(verdict.isClean, .timing)
             #expect(verdict.grants == 2 * rounds)
             #expect(verdict.margins.count == rounds, .timing)

@@ -13,7 +13,8 @@ package func expect<R>(
         _ = try await body()
         Issue.record("expected \(code), but no error was thrown", sourceLocation: sourceLocation)
     } catch {
-        #expect((error as? ZooKeeperError)?.code == code, "\(error)", sourceLocation: sourceLocation)
+        guard (error as? ZooKeeperError)?.code != code else { return }
+        Issue.record(error, "expected \(code)", sourceLocation: sourceLocation)
     }
 }
 

@@ -10,6 +10,8 @@ package struct ConditionTimedOut: Error, CustomStringConvertible {
 
 /// Polls `condition` until it is true. Use this for state that has no event to await.
 ///
+/// A check in progress is not interrupted. If it hangs, the time limit of the test's trait ends it.
+///
 /// - Throws: ``ConditionTimedOut`` after `limit`, `CancellationError`, or any error thrown by `condition`.
 package nonisolated(nonsending) func waitUntil(
     within limit: Duration = .seconds(120), every interval: Duration = .milliseconds(2),
@@ -21,6 +23,6 @@ package nonisolated(nonsending) func waitUntil(
         let isLastCheck = ContinuousClock.now >= deadline
         if try await condition() { return }
         if isLastCheck { throw ConditionTimedOut(limit: limit, location: sourceLocation) }
-        try await Task.sleep(for: interval)
+        try await Task.sleep(until: min(.now + interval, deadline))
     }
 }
