@@ -55,7 +55,7 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Creates the path of a recipe, as ``Session/ensureExists(_:data:mode:acl:from:deadline:handler:)`` does.
+    /// Creates the path of a recipe, as ``Session/ensureExists(_:data:mode:acl:from:deadline:onCreate:handler:)`` does.
     package func ensureUsablePathExists(_ path: NodePath, data: [UInt8], acl: [ACL]) async throws(ZooKeeperError) {
         try await perform("create", path, mayRepeat: true) { session, deadline in
             let result = Promise<Result<Void, RequestFailure>>()

@@ -10,6 +10,7 @@ extension Session {
     /// - Parameters:
     ///   - mode: The mode of `path` itself. Its parents are always containers.
     ///   - first: The topmost znode that `acl` applies to, or `nil` to apply it only to `path`.
+    ///   - onCreate: Called before `handler` if this call has created `path`.
     package func ensureExists(
         _ path: NodePath,
         data: [UInt8],
@@ -17,6 +18,7 @@ extension Session {
         acl: [ACL],
         from first: NodePath? = nil,
         deadline: ContinuousClock.Instant,
+        onCreate: (@Sendable () -> Void)? = nil,
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         if let failure = acl.queueAccessFailure { return handler(.failure(failure)) }
@@ -24,6 +26,7 @@ extension Session {
         submitIfUsable(request, deadline: deadline) { [self] result in
             switch result {
             case .success:
+                onCreate?()
                 handler(.success(()))
             case .failure(let failure) where failure.code == .nodeExists:
                 handler(.success(()))
@@ -33,7 +36,8 @@ extension Session {
                     Task { [self] in
                         if let failure = await createChrootParents(deadline) { return handler(.failure(failure)) }
                         ensureExists(
-                            path, data: data, mode: mode, acl: acl, from: first, deadline: deadline, handler: handler)
+                            path, data: data, mode: mode, acl: acl, from: first, deadline: deadline, onCreate: onCreate,
+                            handler: handler)
                     }
                     return
                 }
@@ -43,7 +47,8 @@ extension Session {
                 ) { [self] result in
                     guard case .success = result else { return handler(result) }
                     ensureExists(
-                        path, data: data, mode: mode, acl: acl, from: first, deadline: deadline, handler: handler)
+                        path, data: data, mode: mode, acl: acl, from: first, deadline: deadline, onCreate: onCreate,
+                        handler: handler)
                 }
             case .failure(let failure):
                 handler(.failure(failure.requiringPermission("create", on: path.parent)))

@@ -41,9 +41,9 @@ typedef struct {
     round_state *round;
     task *members[group_size];
     int member_count, count;
-    zoo_op_t operations[2 * group_size + 3];
-    zoo_op_result_t results[2 * group_size + 3];
-    char names[group_size][2 * path_size], temporary[2 * path_size];
+    zoo_op_t operations[4 * group_size + 1];
+    zoo_op_result_t results[4 * group_size + 1];
+    bool is_release[group_size];
     struct Stat stat;
 } transaction;
 
@@ -68,41 +68,37 @@ static void commit(transaction *t) {
     require(zoo_amulti(t->round->session, t->count, t->operations, t->results, completed, t));
 }
 
-static void add_entry(transaction *t, task *each) {
-    char *name = t->names[t->member_count];
+// Like the package, this first creates and deletes a placeholder. The result of a create in a transaction has no zxid, so the
+// fencing token comes from writing to the first placeholder.
+static void add_entry(transaction *t, task *each, bool reads_token) {
     snprintf(each->path, sizeof each->path, "%s/key-%ld", t->round->parent, each->key);
-    snprintf(name, sizeof t->names[0], "%s/%s", each->path, contender_name);
+    snprintf(each->node, sizeof each->node, "%s/%s0000000000", each->path, contender_name);
     zoo_create_op_init(&t->operations[t->count++], each->path, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_PERSISTENT, NULL, 0);
-    zoo_create_op_init(&t->operations[t->count++], name, owner_record, sizeof owner_record - 1, &ZOO_OPEN_ACL_UNSAFE,
-                       ZOO_EPHEMERAL_SEQUENTIAL, each->node, sizeof each->node);
-}
-
-// The result of a create in a transaction has no zxid, so the fencing token comes from writing a temporary znode.
-static void add_token(transaction *t, const task *host) {
-    snprintf(t->temporary, sizeof t->temporary, "%s/_t_", host->path);
-    zoo_create_op_init(&t->operations[t->count++], t->temporary, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL, NULL, 0);
-    zoo_set_op_init(&t->operations[t->count++], t->temporary, "", 0, -1, &t->stat);
-    zoo_delete_op_init(&t->operations[t->count++], t->temporary, -1);
+    zoo_create_op_init(&t->operations[t->count++], each->node, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL, NULL, 0);
+    if (reads_token) zoo_set_op_init(&t->operations[t->count++], each->node, "", 0, -1, &t->stat);
+    zoo_delete_op_init(&t->operations[t->count++], each->node, -1);
+    zoo_create_op_init(&t->operations[t->count++], each->node, owner_record, sizeof owner_record - 1, &ZOO_OPEN_ACL_UNSAFE,
+                       ZOO_EPHEMERAL, NULL, 0);
 }
 
 // Sends full groups, and a smaller one if no response is pending that could fill it.
 static void send_ready(round_state *round) {
     while (round->ready_count >= group_size || (round->ready_count > 0 && round->in_flight == 0)) {
         transaction *t = begin(round);
-        task *host = NULL;
+        bool has_entry = false;
         while (round->ready && t->member_count < group_size) {
             task *each = round->ready;
             round->ready = each->next;
             round->ready_count--;
+            t->is_release[t->member_count] = each->node[0];
             if (each->node[0]) {
                 zoo_delete_op_init(&t->operations[t->count++], each->node, -1);
             } else {
-                add_entry(t, each);
-                host = each;
+                add_entry(t, each, !has_entry);
+                has_entry = true;
             }
             t->members[t->member_count++] = each;
         }
-        if (host) add_token(t, host);
         commit(t);
     }
 }
@@ -136,10 +132,8 @@ static void completed(int status, const void *context) {
     transaction *t = (transaction *)context;
     round_state *round = t->round;
     round->in_flight--;
-    for (int member = 0, operation = 0; member < t->member_count; member++) {
-        bool is_release = t->operations[operation].type == ZOO_DELETE_OP;
-        operation += is_release ? 1 : 2;
-        if (is_release) record_release(round, t->members[member]);
+    for (int member = 0; member < t->member_count; member++) {
+        if (t->is_release[member]) record_release(round, t->members[member]);
         else make_ready(round, t->members[member]);
     }
     free(t);

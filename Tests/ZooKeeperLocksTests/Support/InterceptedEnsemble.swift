@@ -132,7 +132,12 @@ extension Request {
 
     /// The number of contenders' znodes that the request creates.
     var entryCount: Int {
-        operations.count { if case .create(_, _, .ephemeralSequential, _) = $0 { true } else { false } }
+        let queues = operations.compactMap { operation -> NodePath? in
+            guard case .create(let path, let data, let mode, _) = operation else { return nil }
+            return mode == .ephemeralSequential || mode == .ephemeral && !data.isEmpty && deletes(path)
+                ? path.parent : nil
+        }
+        return Set(queues).count
     }
 
     func deletes(_ path: NodePath) -> Bool { operations.contains(.delete(path, version: nil)) }

@@ -20,6 +20,10 @@ public struct QueueSnapshot: Hashable, Sendable {
     /// - The holder is the first contender that ever used this path.
     /// - The lock is exclusive, and the holder directly follows a holder that also had to wait. If that hold was
     ///   very short, the time can be recorded about 0.1 s late.
+    ///
+    /// The last two cases exclude a key's holder that skipped a sequence number to
+    /// [protect its znode](<doc:ConfiguringZooKeeper#The-snapshot-replay-bug>), which can happen if the key was recently in use
+    /// or is part of an array.
     public var holdingSince: Int64?
 
     /// Creates a snapshot, for tests.

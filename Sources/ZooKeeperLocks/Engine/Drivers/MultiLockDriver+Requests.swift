@@ -64,24 +64,33 @@ extension MultiLockDriver {
         }
         var access = QueueAccess.entry(
             ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: isPinned, expectsEmptyQueues: expectsEmptyQueues)
+        var protections = takeProtections(for: access, isPinned: isPinned, entry)
         func writes(holding: [NodePath]?) -> JointEntry {
             JointEntry(
                 into: paths, prefix: prefix, record: Owner.record(configuration, holding: holding),
-                acl: configuration.acl, createsPaths: access.createsPath)
+                acl: configuration.acl, createsPaths: access.createsPath, protections: protections)
         }
         var joint = writes(holding: ticket.plan.nested?.holding)
-        // Omit what is optional if the transaction is too large: the paths, and the list of held locks in each record.
+        // Omit what is optional if the transaction is too large: the paths, the list of held locks in each record, and
+        // finally the placeholders.
         if ticket.plan.nested != nil || access.createsPath, !entry.session.accepts(joint.request) {
             access = QueueAccess.entry(ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: isPinned)
+            if protections.isEmpty { protections = takeProtections(for: access, isPinned: isPinned, entry) }
+            joint = writes(holding: nil)
+        }
+        if !protections.isEmpty, !entry.session.accepts(joint.request) {
+            protections = []
             joint = writes(holding: nil)
         }
         joinKeys(entry)
-        enterDirectly(joint.request, access, entry) { [self, joint, access] result in
+        enterDirectly(joint.request, access, entry) { [self, joint, access, protections] result in
             if let queue = joint.contendedQueue(in: result) { _ = record(.contendedKey, in: queue, entry) }
             if isPinned, !result.wasRejectedTemporarily { unpinPaths() }
-            let outcomes = joint.outcomes(of: result)
+            let outcomes = joint.outcomes(of: result).mapError { recordPlaceholderFailure($0) }
             let firsts = (try? outcomes.get())?.enumerated().map { queue, outcome in
-                record(QueueAccess.finding(in: .success(outcome), of: access, lockQueue.policy), in: queue, entry)
+                if !protections.isEmpty { record(outcome, of: protections[queue], in: queue, entry) }
+                return record(
+                    QueueAccess.finding(in: .success(outcome), of: access, lockQueue.policy), in: queue, entry)
             }
             entry.post(.created(outcomes.map { .init($0) }, isFirst: firsts?.contains(false) == false))
         }
@@ -93,7 +102,7 @@ extension MultiLockDriver {
         let pins = pinsIfPathsVanish(entry)
         let createAll: @Sendable () -> Void = { [self] in
             for (queue, path) in paths.enumerated() {
-                ensureExists(path, ParentData.empty, entry) { result in
+                ensureExists(path, ParentData.empty, queue: queue, entry) { result in
                     guard let pins, case .success = result else {
                         return entry.post(.parentCreated(step: step, queue: queue, result))
                     }
@@ -125,16 +134,16 @@ extension MultiLockDriver {
     func unpinPaths() { withCore { $0.driverState.pins.take() }?.removeAll() }
 
     private func ensureExists(
-        _ path: NodePath, _ data: [UInt8], _ entry: Entry,
+        _ path: NodePath, _ data: [UInt8], queue: Int? = nil, _ entry: Entry,
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         let (session, deadline) = (entry.session, deadline)
+        let onCreate: @Sendable () -> Void = { if let queue { entry.driver.expectNewPath(ofQueue: queue) } }
         session.ensureExists(
             path, data: data, acl: configuration.acl,
             from: stripes?.path ?? (configuration.isWithinRecipe ? path.parent : nil),
-            deadline: deadline
-        ) {
-            result in
+            deadline: deadline, onCreate: onCreate
+        ) { result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else { return handler(result) }
             // This path may already exist while another one is missing. Check, because a client without the `create`
             // permission is denied access in either case.

@@ -17,10 +17,9 @@ extension QueueDriver {
                 if let failure { return entry.post(queueRequest.event(.failure(failure))) }
                 entry.session.ensureExists(
                     path, data: lockQueue.parentData, acl: configuration.acl,
-                    from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline
-                ) {
-                    entry.post(queueRequest.event($0.map { .done }))
-                }
+                    from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline,
+                    onCreate: { entry.driver.expectNewPath(ofQueue: 0) },
+                    handler: { entry.post(queueRequest.event($0.map { .done })) })
             }
         case .watch(let name): watch(name, queueRequest, in: 0, entry)
         case .touch(let name): touch(name, queueRequest, entry)
@@ -48,11 +47,14 @@ extension QueueDriver {
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }
             core.usedExtraSequenceNumber = false
-            return QueueAccess.entry(of: core.machine, expectsKeyPath: expectsKeyPath)
+            let hasFoundPath = exchange(&core.driverState.hasFoundKeyPath, with: false)
+            return QueueAccess.entry(of: core.machine, expectsKeyPath: expectsKeyPath || hasFoundPath)
         }
+        if configuration.isSingleUse, case .direct = access { createSingleUsePaths(entry) }
         let write = QueueWrite(
             path: path,
-            kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath))
+            kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath),
+            protection: takeProtections(for: access, entry).first ?? .none)
         switch access {
         case .grouped(let createsPath):
             // A closure that captures only the entry needs no allocation.
@@ -61,9 +63,12 @@ extension QueueDriver {
             entry.services.writes.submit(
                 write, in: entry.session, timeout: client.configuration.requestTimeout, owner: entry, handler: handler)
         case .direct:
-            if configuration.isSingleUse { createSingleUsePaths(entry) }
             enterDirectly(write.request, access, entry) {
-                entry.driver.created(write.outcome(of: $0), access, entry)
+                let result = write.outcome(of: $0).mapError { entry.driver.recordPlaceholderFailure($0) }
+                if case .success(let outcome) = result {
+                    entry.driver.record(outcome, of: write.protection, in: 0, entry)
+                }
+                entry.driver.created(result, access, entry)
             }
         }
     }
@@ -75,6 +80,7 @@ extension QueueDriver {
             withCore { $0.driverState.created = (own.name, node) }
         }
         let finding = QueueAccess.finding(in: result, of: access, lockQueue.policy)
+        if case .contendedKey = finding { withCore { $0.driverState.hasFoundKeyPath = access.createsPath } }
         let isFirst = record(finding, in: 0, entry)
         entry.post(.created(finding.result(from: result), isFirst: isFirst))
     }
@@ -120,7 +126,11 @@ extension QueueDriver {
     private func replace(
         _ name: String, _ queueRequest: QueueMachine.QueueRequest, _ contents: QueueMachine.NodeContents, _ entry: Entry
     ) {
-        entry.session.submit(queueRequest.request(on: path, contents), deadline: deadline) { [self] result in
+        var request = queueRequest.request(on: path, contents)
+        if case .commit(let operations) = request {
+            request = .commit(ReplayProtection.placeholder(at: operations[0].path) + operations)
+        }
+        entry.session.submit(request, deadline: deadline) { [self] result in
             guard case .failure(let failure) = result, failure.code == .badVersion else {
                 return entry.post(queueRequest.event(result.map { _ in .done }))
             }

@@ -6,11 +6,13 @@ import _ZooKeeperMutex
 /// Its paths are containers, which the servers may delete whenever they are empty. The machine therefore already handles
 /// every outcome of these steps.
 extension QueueDriver {
-    /// Creates the paths without waiting for the responses, unless another contender of the session is doing that.
+    /// Creates the paths once, without waiting for the responses, unless another contender of the session is doing that.
     func createSingleUsePaths(_ entry: Entry) {
         guard ticket.reservation?.isOnlyCall(for: lockQueue.pathHash) == true,
-            configuration.acl.queueAccessFailure == nil, entry.session.isKnownUsable(configuration.acl)
+            configuration.acl.queueAccessFailure == nil, entry.session.isKnownUsable(configuration.acl),
+            withCore({ !exchange(&$0.driverState.hasRequestedPath, with: true) })
         else { return }
+        expectNewPath(ofQueue: 0)
         if configuration.isWithinRecipe, let parent = path.parent {
             let request = Request.create(parent, data: [], mode: .container, acl: configuration.acl)
             entry.session.submit(request, deadline: deadline, owner: entry) { _ in }

@@ -13,6 +13,10 @@ final class QueueDriver: MachineDriver {
         var created: (name: String, node: NodePath)?
         /// Whether the contender has created the path of a single-use queue.
         var hasCreatedPath = false
+        /// Whether it has tried to create that path.
+        var hasRequestedPath: Bool = false
+        /// Whether the last entry failed because the key's path exists.
+        var hasFoundKeyPath: Bool = false
         /// The name under which the contender is among its session's ``PermitWaiters``.
         var waitingName: String?
     }

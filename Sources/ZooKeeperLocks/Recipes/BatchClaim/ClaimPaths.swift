@@ -31,9 +31,12 @@ struct ClaimPaths: Hashable, Sendable {
 extension ClaimPaths {
     /// Returns the operations that claim an item that has no record.
     func firstClaim(_ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
-        [
+        let mayDelete = acl.allSatisfy { !$0.permissions.contains(.create) || $0.permissions.contains(.delete) }
+        let placeholder = mayDelete ? ReplayProtection.placeholder(at: marker) : []
+        return [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
             .create(self.record, data: [], mode: .persistent, acl: acl),
+        ] + placeholder + [
             .create(marker, data: [], mode: .ephemeral, acl: acl),
             // Only the response to a `set` includes the transaction's zxid.
             .set(self.record, data: record, version: nil),

@@ -34,22 +34,12 @@ extension RunOnce {
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
         let record = RunOnceRecord(kind, run: run, owner: .current(label: options.label)).data
-        var transaction = Transaction()
-        transaction.check(lease.node)
-        if snapshot.exists {
-            transaction.set(result, data: record, version: snapshot.version)
-        } else if options.timeToLive == nil {
-            transaction.create(result, data: record, acl: options.acl)
-        } else {
-            transaction.create(result, acl: options.acl)
-            // Only the response to a `set` includes a timestamp.
-            transaction.set(result, data: record)
-        }
-        var losses = 0
+        var (losses, usesPlaceholder) = (0, !snapshot.exists)
         while true {
             let begin = ContinuousClock.now
             do throws(ZooKeeperError) {
-                let results = try await client.commit(transaction)
+                let results = try await client.commit(
+                    transaction(storing: record, replacing: snapshot, lease, usesPlaceholder: usesPlaceholder))
                 recordTimestamp(of: results, sentAt: begin)
                 return true
             } catch {
@@ -57,6 +47,8 @@ extension RunOnce {
                 case (.noNode, 0):
                     try lease.checkHeld()
                     throw lease.recordDeletedNode()
+                case (.notAuthorized, _) where usesPlaceholder, (.dataTooLarge, _) where usesPlaceholder:
+                    usesPlaceholder = false
                 case (.nodeExists, _), (.badVersion, _), (.noNode, _):
                     // An earlier attempt may have stored this result even though its response was lost.
                     let found = try await CallPlan.unlimited.retry(with: client, on: path, lock: lock.path, readResult)
@@ -78,6 +70,24 @@ extension RunOnce {
                 }
             }
         }
+    }
+
+    private func transaction(
+        storing record: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool
+    ) -> Transaction {
+        var transaction = Transaction()
+        transaction.check(lease.node)
+        if usesPlaceholder { transaction.addPlaceholder(at: result) }
+        if snapshot.exists {
+            transaction.set(result, data: record, version: snapshot.version)
+        } else if options.timeToLive == nil {
+            transaction.create(result, data: record, acl: options.acl)
+        } else {
+            transaction.create(result, acl: options.acl)
+            // Only the response to a `set` includes a timestamp.
+            transaction.set(result, data: record)
+        }
+        return transaction
     }
 
     /// Makes a few attempts to replace an invalidation. If they fail, the waiters compute the result themselves.

@@ -24,9 +24,9 @@ extension PermitReserve {
                 if reserve.permits >= count { return reserve }
                 var transaction = Transaction()
                 let label = "reserved until zklock change sets \(total - count) permits, or restores \(total)"
-                transaction.create(
-                    path.appending(unchecked: name(count - reserve.permits)), data: Owner.current(label: label).data,
-                    acl: acl)
+                let node = path.appending(unchecked: name(count - reserve.permits))
+                transaction.addPlaceholder(at: node)
+                transaction.create(node, data: Owner.current(label: label).data, acl: acl)
                 transaction.set(path, data: data, version: stat.version)
                 try await client.commit(transaction)
             } catch {

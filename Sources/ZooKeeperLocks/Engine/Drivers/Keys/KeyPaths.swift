@@ -8,14 +8,15 @@ import _ZooKeeperMutex
 /// handover. If that does not happen, for example because the holder crashed, another session's sweep deletes the path.
 final class KeyPaths: Sendable {
     let table = Locked(KeyTable())
-    /// These make a shutdown start the next cleanup. A short-lived process would otherwise leave its paths behind.
-    private let shutdownObservers = Locked<[Session.ObserverID]>([])
+    /// Each scheduled cleanup has an observer that starts it at a shutdown. A short-lived process would otherwise leave its
+    /// paths behind.
+    private let scheduled: Locked<[(observer: Session.ObserverID, work: DeferredWork.ID)]> = Locked([])
     let sweeps = Locked((schedule: SweepSchedule(), contentionExpiry: Uptime.now))
     private let hasReportedMissingPermission = Locked(false)
 
     /// Records that a contender has left the queue of a key, whose path is deleted soon unless it is used again.
     func leave(_ key: KeyTable.KeyID, hasWaited: Bool, in session: Session, of client: ZooKeeperClient) {
-        switch table.withLock({ $0.leave(key, hasWaited: hasWaited) }) {
+        switch table.withLock({ $0.leave(key, hasWaited: hasWaited, at: .now) }) {
         case .nothing: break
         case .scheduleCleanup: scheduleCleanup(in: session, of: client)
         case .cleanUp: cleanUp(in: session, of: client)
@@ -38,10 +39,12 @@ final class KeyPaths: Sendable {
         let (observer, _) = session.observe(delaysShutdown: true) { [self] event in
             if case .shuttingDown = event { cleanUp(in: session, of: client) }
         }
-        shutdownObservers.withLock { $0.append(observer) }
+        let work = session.services.deferredWork.schedule(runsOnClose: true) { [self] in
+            cleanUp(in: session, of: client)
+        }
+        scheduled.withLock { $0.append((observer, work)) }
         // If the cleanup has already started, this only removes the observer.
-        guard table.withLock(\.hasUnusedPaths) else { return cleanUp(in: session, of: client) }
-        session.services.deferredWork.schedule(runsOnClose: true) { [self] in cleanUp(in: session, of: client) }
+        if !table.withLock(\.hasUnusedPaths) { cleanUp(in: session, of: client) }
     }
 
     /// The requests of one cleanup, which a shutdown waits for.
@@ -69,13 +72,15 @@ final class KeyPaths: Sendable {
     func cleanUp(in session: Session, of client: ZooKeeperClient) {
         let run = CleanupRun(session, client)
         // Take the observers first, because a later one belongs to paths that this cleanup may not include.
-        let observers = shutdownObservers.withLock { observers in
-            defer { observers = [] }
-            return observers
-        }
-        let cleanup = table.withLock { $0.takeCleanup() }
+        let replaced = scheduled.withLock { exchange(&$0, with: []) }
+        let now: Uptime? = client.isShuttingDown || client.state == .closed ? nil : .now
+        let (cleanup, keepsPaths) = table.withLock { ($0.takeCleanup(at: now), $0.hasUnusedPaths) }
+        if keepsPaths { scheduleCleanup(in: session, of: client) }
         run.changePendingCount(by: cleanup.deletions.count + cleanup.inspections.count - 1)
-        for observer in observers { session.removeObserver(observer) }
+        for (observer, work) in replaced {
+            session.removeObserver(observer)
+            session.services.deferredWork.cancel(work)
+        }
         session.batchRequests {
             if !cleanup.deletions.isEmpty { delete(cleanup.deletions, in: run) }
             for unused in cleanup.inspections {

@@ -16,7 +16,7 @@ final class QueueWrite: Sendable {
         var response = QueueMachine.QueueResponse.done
         /// The path of the znode that an entry created.
         var node: NodePath?
-        /// Whether the transaction's temporary znode used up the next sequence number of this queue.
+        /// Whether the transaction also used up the next sequence number. Only its first entry reports that.
         var skipsSequenceNumber = false
 
         /// The sequence numbers that an entry used up, beginning with that of the contender's znode.
@@ -30,14 +30,19 @@ final class QueueWrite: Sendable {
 
     let path: NodePath
     let kind: Kind
-    /// The number of operations in a transaction, which is 2 if the write creates the queue's path.
+    let protection: ReplayProtection
+    /// The number of operations in a transaction, not counting those that read its ID.
     private let operationCount: Int
     private let isEntry: Bool
+    private let createsPath: Bool
 
-    init(path: NodePath, kind: Kind) {
+    /// - Parameter protection: The protection of an entry that does not create its path.
+    init(path: NodePath, kind: Kind, protection: ReplayProtection = .none) {
         (self.path, self.kind) = (path, kind)
-        (isEntry, operationCount) =
-            if case .enter(_, _, _, let createsPath) = kind { (true, createsPath ? 2 : 1) } else { (false, 1) }
+        (isEntry, createsPath) =
+            if case .enter(_, _, _, let createsPath) = kind { (true, createsPath) } else { (false, false) }
+        self.protection = createsPath ? .asFirstChild : protection
+        operationCount = (createsPath ? 2 : 1) + 2 * self.protection.placeholderCount
     }
 
     /// An upper bound for the number of bytes that this write adds to a transaction, not counting a chroot.
@@ -45,7 +50,7 @@ final class QueueWrite: Sendable {
         let perOperation = path.string.utf8.count + 128
         guard case .enter(_, let record, let acl, let createsPath) = kind else { return perOperation }
         let aclSize = acl.reduce(0) { $0 + 12 + $1.scheme.utf8.count + $1.id.utf8.count }
-        return record.count + (createsPath ? 2 : 1) * (perOperation + aclSize)
+        return record.count + operationCount * perOperation + (createsPath ? 2 : 1) * aclSize
     }
 
     // MARK: Requests
@@ -53,7 +58,7 @@ final class QueueWrite: Sendable {
     /// The request that performs only this write.
     var request: Request {
         switch kind {
-        case .enter(let prefix, let record, let acl, createsPath: false):
+        case .enter(let prefix, let record, let acl, _) where operationCount == 1:
             .create(path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
         case .enter: Self.transaction([self])
         case .leave(let node): .delete(node, version: nil)
@@ -63,11 +68,12 @@ final class QueueWrite: Sendable {
     /// Returns the transaction that performs all of `writes`.
     ///
     /// A contender's fencing token is the ID of the transaction that created its znode. Only the result of a `set`
-    /// operation contains that ID, so the transaction also creates, writes to and deletes a temporary znode that no
-    /// other client ever sees.
+    /// operation contains that ID, so the transaction writes to its first entry's placeholder, or else to a
+    /// temporary znode. No other client ever sees either.
     static func transaction(_ writes: [QueueWrite], temporaryName: String = "_t_") -> Request {
         var operations: [Transaction.Operation] = []
         operations.reserveCapacity(writes.reduce(3) { $0 + $1.operationCount })
+        let host = writes.first(where: \.isEntry)
         for write in writes {
             switch write.kind {
             case .enter(let prefix, let record, let acl, let createsPath):
@@ -75,13 +81,13 @@ final class QueueWrite: Sendable {
                 if createsPath {
                     operations.append(.create(write.path, data: ParentData.empty, mode: .persistent, acl: acl))
                 }
-                operations.append(
-                    .create(write.path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
-                )
+                let (node, mode) = write.protection.prepare(
+                    prefix, in: write.path, createsPath: createsPath, readsZxid: write === host, &operations)
+                operations.append(.create(node, data: record, mode: mode, acl: acl))
             case .leave(let node): operations.append(.delete(node, version: nil))
             }
         }
-        if let host = writes.first(where: \.isEntry) {
+        if let host, host.operationCount == 1 {
             let temporary = host.path.appending(unchecked: temporaryName)
             operations.append(.create(temporary, data: [], mode: .ephemeral, acl: .sharedOpen))
             operations.append(.set(temporary, data: [], version: nil))
@@ -106,12 +112,19 @@ final class QueueWrite: Sendable {
         case (.success(let reply), .enter):
             Self.outcomes(of: [self], reply)?.first.map { .success($0) } ?? .failure(.unexpectedReply)
         case (.success, _): .success(Outcome())
-        case (.failure(let failure), .enter(_, _, _, let createsPath)):
-            .failure(
-                failure.requiringPermission(
-                    failure.failedOperation == 4 ? "delete" : "create",
-                    on: createsPath && failure.failedOperation == 0 ? path.parent : path))
+        case (.failure(let failure), .enter):
+            .failure(explain(failure, of: request.operation(at: failure.failedOperation)))
         case (.failure(let failure), _): .failure(failure)
+        }
+    }
+
+    /// Interprets the failure of one of this entry's operations.
+    fileprivate func explain(_ failure: RequestFailure, of operation: Transaction.Operation?) -> RequestFailure {
+        switch (operation, failure.code) {
+        case (.set, .noNode), (.delete, .noNode): .wrongPrediction
+        case (.delete, .notAuthorized) where !createsPath && protection != .none: .deniedPlaceholder
+        case (.delete, _): failure.requiringPermission("delete", on: path)
+        default: failure.requiringPermission("create", on: operation?.path.parent ?? path)
         }
     }
 
@@ -124,6 +137,13 @@ final class QueueWrite: Sendable {
         outcomes.reserveCapacity(writes.count)
         var isFirstEntry = true
         for write in writes {
+            if isFirstEntry, write.operationCount > 1 {
+                // The write follows the creation of the first placeholder.
+                guard case .set(let stat)? = results.dropFirst(end + (write.createsPath ? 2 : 1)).first else {
+                    return nil
+                }
+                (end, zxid) = (end + 1, stat.mzxid)
+            }
             end += write.operationCount
             guard end <= results.count else { return nil }
             guard write.isEntry else {
@@ -132,7 +152,8 @@ final class QueueWrite: Sendable {
             }
             guard case .created(let node) = results[end - 1], let zxid else { return nil }
             let own = QueueMachine.OwnNode(name: node.nameString, czxid: zxid)
-            outcomes.append(Outcome(response: .created(own), node: node, skipsSequenceNumber: isFirstEntry))
+            let skips = isFirstEntry && (write.operationCount == 1 || write.protection == .asFirstChild)
+            outcomes.append(Outcome(response: .created(own), node: node, skipsSequenceNumber: skips))
             isFirstEntry = false
         }
         return outcomes
@@ -146,11 +167,16 @@ struct JointEntry: Sendable {
     private let temporaryName: String
     private let createsPaths: Bool
 
-    init(into paths: [NodePath], prefix: String, record: [UInt8], acl: [ACL], createsPaths: Bool = false) {
+    /// - Parameter protections: One for each path, or none.
+    init(
+        into paths: [NodePath], prefix: String, record: [UInt8], acl: [ACL], createsPaths: Bool = false,
+        protections: [ReplayProtection] = []
+    ) {
         self.createsPaths = createsPaths
         temporaryName = "_t_" + prefix.prefix(36)
-        writes = paths.map {
-            .init(path: $0, kind: .enter(prefix: prefix, record: record, acl: acl, createsPath: createsPaths))
+        let kind = QueueWrite.Kind.enter(prefix: prefix, record: record, acl: acl, createsPath: createsPaths)
+        writes = paths.enumerated().map {
+            .init(path: $1, kind: kind, protection: protections.isEmpty ? .none : protections[$0])
         }
     }
 
@@ -161,7 +187,8 @@ struct JointEntry: Sendable {
     /// Returns the queue whose path the entry could not create because it already exists, if any.
     func contendedQueue(in result: RequestResult) -> Int? {
         guard createsPaths, case .failure(let failure) = result, failure.code == .nodeExists else { return nil }
-        return writes.indices.first { 2 * $0 == failure.failedOperation }
+        let path = request.operation(at: failure.failedOperation)?.path
+        return writes.firstIndex { $0.path == path }
     }
 
     /// Interprets the response to ``request``. The `failedOperation` of a failure is the index of a queue.
@@ -172,14 +199,21 @@ struct JointEntry: Sendable {
         }
         guard writes.count > 1 else { return writes[0].outcome(of: result).map { [$0] } }
         return result.mapError { failure in
-            // The temporary znode belongs to the first queue, whose ACL may not allow deletes.
-            let index = (failure.failedOperation ?? 0) / (createsPaths ? 2 : 1)
-            let queue = index < writes.count ? index : 0
-            var failure = failure.requiringPermission(
-                index > writes.count ? "delete" : "create", on: writes[queue].path)
-            failure.failedOperation = queue
+            let operation = request.operation(at: failure.failedOperation)
+            let queue =
+                writes.firstIndex { $0.path == operation?.path.parent || createsPaths && $0.path == operation?.path }
+                ?? 0
+            var failure = writes[queue].explain(failure, of: operation)
+            if failure != .wrongPrediction, failure != .deniedPlaceholder { failure.failedOperation = queue }
             return failure
         }
         .flatMap { QueueWrite.outcomes(of: writes, $0).map { .success($0) } ?? .failure(.unexpectedReply) }
+    }
+}
+
+extension Request {
+    fileprivate func operation(at index: Int?) -> Transaction.Operation? {
+        guard case .commit(let operations) = self, let index, operations.indices.contains(index) else { return nil }
+        return operations[index]
     }
 }

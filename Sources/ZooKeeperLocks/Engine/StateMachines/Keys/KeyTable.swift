@@ -32,9 +32,9 @@ struct KeyTable: Sendable {
     /// What the driver must do after a contender has left.
     enum Departure: Hashable, Sendable {
         case nothing
-        /// The path is the only unused one. Call ``KeyTable/takeCleanup()`` after a short delay.
+        /// The path is the only unused one. Call ``KeyTable/takeCleanup(at:)`` after a short delay.
         case scheduleCleanup
-        /// Call ``KeyTable/takeCleanup()`` now.
+        /// Call ``KeyTable/takeCleanup(at:)`` now.
         case cleanUp
     }
 
@@ -45,11 +45,23 @@ struct KeyTable: Sendable {
         var cleanupsInFlight = 0
         var isListedAsUnused = false
         var needsInspection = true
+        /// Whether the session's last entry found that the path had been deleted.
+        var foundNewPath: Bool = false
+        /// The path's next sequence number, while only this session is known to have used the path.
+        var nextNumber: Int32?
+        /// Set if a contender has had to wait. Each further use postpones it.
+        var keptUntil: Uptime?
     }
 
     /// Another session's entry fails its first attempt if it meets an unused path, so only a few may accumulate.
     static let maximumUnusedPaths = 32
     static let maximumContendedKeys = 1024
+    /// How long the unused path of a key with waiters is kept. Waiters have no ``ReplayProtection``, and need none as long as
+    /// their path is not deleted.
+    static let retention: Duration = .seconds(1)
+    static let maximumKeptPaths: Int = 1024
+    /// A path with this many entries is older than any snapshot in progress.
+    private static let maximumPredictedNumber: Int32 = 1 << 20
 
     private var keys: [Key] = []
     /// The keys by the hash values of their paths, which are much cheaper to look up and remove than the paths. If two
@@ -59,13 +71,15 @@ struct KeyTable: Sendable {
     private var free: [KeyID] = []
     /// The keys whose last contender has left since the previous cleanup. Some may be in use again.
     private var unused: [KeyID] = []
+    /// The unused keys whose deletion a cleanup has postponed.
+    private var kept: [KeyID] = []
     /// Keys that another session was found to use. Their writes stay out of shared transactions, which they would fail.
     private var contended: Set<NodePath> = []
 
     /// The number of paths that the table remembers.
     var count: Int { ids.count + contended.count }
 
-    var hasUnusedPaths: Bool { !unused.isEmpty }
+    var hasUnusedPaths: Bool { !unused.isEmpty || !kept.isEmpty }
 
     func isInUse(_ path: NodePath) -> Bool { ids[path.hashValue] != nil }
 
@@ -96,11 +110,28 @@ struct KeyTable: Sendable {
         ids[hash] = id
         let key = keys[id.index]
         keys[id.index].contenders += 1
-        return (id, key.contenders > 0 || key.cleanupsInFlight == 0 && !contended.contains(path))
+        let isKept = key.keptUntil != nil && !key.foundNewPath
+        return (id, key.contenders > 0 || key.cleanupsInFlight == 0 && (isKept || !contended.contains(path)))
     }
 
     mutating func recordPathCreated(_ id: KeyID) {
         keys[id.index].needsInspection = false
+        if keys[id.index].contenders == 1 { keys[id.index].nextNumber = 2 }
+    }
+
+    /// Returns the number that the path's next child will probably get. Only a key's only contender gets it again for a retry.
+    mutating func takeNextNumber(of path: NodePath) -> Int32? {
+        ids[path.hashValue].flatMap {
+            keys[$0.index].contenders == 1 ? keys[$0.index].nextNumber : keys[$0.index].nextNumber.take()
+        }
+    }
+
+    /// Records the result of an entry that predicted its number. `nextNumber` is `nil` if the prediction was wrong.
+    mutating func recordEntry(into path: NodePath, foundNewPath: Bool, nextNumber: Int32?) {
+        guard let id = ids[path.hashValue] else { return }
+        (keys[id.index].foundNewPath, keys[id.index].nextNumber) = (foundNewPath, nil)
+        guard let nextNumber, nextNumber < Self.maximumPredictedNumber, keys[id.index].contenders == 1 else { return }
+        keys[id.index].nextNumber = nextNumber
     }
 
     mutating func recordContention(_ path: NodePath) {
@@ -113,9 +144,10 @@ struct KeyTable: Sendable {
     }
 
     /// Records that a contender has left the queue.
-    mutating func leave(_ id: KeyID, hasWaited: Bool) -> Departure {
+    mutating func leave(_ id: KeyID, hasWaited: Bool, at now: @autoclosure () -> Uptime? = nil) -> Departure {
         keys[id.index].contenders -= 1
-        if hasWaited { keys[id.index].needsInspection = true }
+        if hasWaited { (keys[id.index].needsInspection, keys[id.index].foundNewPath) = (true, false) }
+        if hasWaited || keys[id.index].keptUntil != nil { keys[id.index].keptUntil = now().map { $0 + Self.retention } }
         guard keys[id.index].contenders == 0, !keys[id.index].isListedAsUnused else { return .nothing }
         keys[id.index].isListedAsUnused = true
         unused.append(id)
@@ -124,12 +156,21 @@ struct KeyTable: Sendable {
     }
 
     /// Returns the paths that are still unused, and records that their deletion has begun.
-    mutating func takeCleanup() -> Cleanup {
+    ///
+    /// - Parameter now: The current time, or `nil` to keep no path.
+    mutating func takeCleanup(at now: Uptime? = nil) -> Cleanup {
         var cleanup = Cleanup()
         cleanup.deletions.reserveCapacity(unused.count)
+        unused += kept
+        kept.removeAll(keepingCapacity: true)
         for id in unused {
             keys[id.index].isListedAsUnused = false
             guard keys[id.index].contenders == 0 else { continue }
+            if let now, let end = keys[id.index].keptUntil, now < end, kept.count < Self.maximumKeptPaths {
+                keys[id.index].isListedAsUnused = true
+                kept.append(id)
+                continue
+            }
             let path = UnusedPath(id: id, path: keys[id.index].path)
             if keys[id.index].needsInspection {
                 cleanup.inspections.append(path)

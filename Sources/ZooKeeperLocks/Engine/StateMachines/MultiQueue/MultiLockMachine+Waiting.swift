@@ -30,8 +30,8 @@ extension MultiLockMachine {
                 onlyIfAvailable: onlyIfAvailable, isPartOfMultiLock: !injectedBugs.reentersOnlyOneQueue, policy: policy)
             // Start above all earlier step numbers, so that responses meant for previous machines are ignored.
             machine.step = lastQueueStep + 1
-            // The entry's temporary znode uses up a number of the first queue.
-            if queue == 0, count > 1 { machine.numbersPerEntry = 2 }
+            // The entry's temporary znode uses up a number of the first queue, and its placeholders one of each key.
+            if queue == 0 && count > 1 || policy.pathIsTemporary { machine.numbersPerEntry = 2 }
             queues.append(machine)
             nodeNames[queue] = name
         }
