@@ -14,6 +14,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     case latePeers = "late-peers"
     case rollingRestart = "rolling-restart"
 
+    case rejoinEmpty = "rejoin-empty"
     case closeConnections = "close-connections"
     case silence = "silence"
     case halfSilence = "half-silence"
@@ -36,7 +37,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     var group: Group {
         switch self {
         case .killLeader, .killFollower, .killTwo, .freezeLeader, .freezeFollower, .freezeTwo, .cutOffLeader,
-            .cutOffFollower, .deafFollower, .latePeers, .rollingRestart:
+            .cutOffFollower, .deafFollower, .latePeers, .rollingRestart, .rejoinEmpty:
             .servers
         case .closeConnections, .silence, .halfSilence, .lateness, .refusal, .changeAddresses: .connections
         case .killWorker, .stopWorker, .hangWorker: .workers
@@ -55,13 +56,13 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     }
 
     /// The effect, or `nil` if holders are not promised to survive the fault. A slow server is no reason to fail over,
-    /// and a rolling restart leaves no time between reconnections.
+    /// a rolling restart leaves no time between reconnections, and sending a snapshot can saturate a small machine.
     var effect: Effect? {
         switch self {
         case .freezeFollower, .cutOffFollower, .deafFollower, .silence, .halfSilence, .changeAddresses: .stallsServer
         case .killFollower, .closeConnections, .refusal: .disconnects
         case .killLeader, .freezeLeader, .freezeTwo, .cutOffLeader: .pausesEnsemble
-        case .killTwo, .latePeers, .lateness, .rollingRestart: nil
+        case .killTwo, .latePeers, .lateness, .rollingRestart, .rejoinEmpty: nil
         case .killWorker, .stopWorker, .hangWorker, .shutDownWorker, .cancelWorker: nil
         }
     }
@@ -70,7 +71,8 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
 
     /// Whether the fault has a duration, as opposed to being a single event.
     var hasDuration: Bool {
-        ![.rollingRestart, .closeConnections, .changeAddresses, .killWorker].contains(self) && group != .shutdowns
+        ![.rollingRestart, .rejoinEmpty, .closeConnections, .changeAddresses, .killWorker].contains(self)
+            && group != .shutdowns
     }
 
     var text: String {
@@ -86,6 +88,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         case .deafFollower: "traffic from the leader to a follower is blocked"
         case .latePeers: "traffic from the leader to a follower is delayed"
         case .rollingRestart: "the servers are restarted one at a time"
+        case .rejoinEmpty: "a follower loses its data, and rejoins with a snapshot from the leader"
         case .closeConnections: "the connections to a server are closed"
         case .silence: "traffic between a server and its clients is blocked"
         case .halfSilence: "traffic from a server to its clients is blocked"

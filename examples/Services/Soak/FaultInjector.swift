@@ -157,7 +157,8 @@ struct FaultInjector: Sendable {
         switch fault {
         case _ where fault.group == .connections: return [choose(servers.members)]
         case .killLeader, .freezeLeader, .cutOffLeader: return indices([try await servers.leader()])
-        case .killFollower, .freezeFollower, .cutOffFollower: return [choose(try await servers.followers())]
+        case .killFollower, .freezeFollower, .cutOffFollower, .rejoinEmpty:
+            return [choose(try await servers.followers())]
         case .deafFollower, .latePeers:
             let follower = choose(try await servers.followers())
             return indices([try await servers.leader()]) + [follower]
@@ -173,6 +174,10 @@ struct FaultInjector: Sendable {
         case .killLeader, .killFollower, .killTwo:
             for server in servers { try await server.kill() }
             try await Task.sleep(for: length)
+            try await ensemble.ensemble.start()
+        case .rejoinEmpty:
+            try await servers[0].kill()
+            try TransactionLog.setAsideData(of: servers[0])
             try await ensemble.ensemble.start()
         case .freezeLeader, .freezeFollower, .freezeTwo:
             for server in servers { try server.pause() }

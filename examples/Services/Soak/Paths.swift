@@ -27,6 +27,7 @@ enum Paths {
     static let setKeys = (100..<400).map { "\($0)" }
     /// The keys of the set whose holds are recorded. They include the first key, which is the path of the set's lease.
     static let checkedSetKeys = setKeys.prefix(8)
+    static let reusedKeys: String = "/soak/reused-keys"
     static let overload = "/soak/overload"
     static let longHolds = "/soak/long-holds"
     static let job = "/soak/job"

@@ -117,6 +117,7 @@ struct Soak: AsyncParsableCommand, Sendable {
             (servers.tickTime, servers.initLimit, servers.syncLimit) = (.milliseconds(500), 40, 3)
             servers.member.additionalSettings = ["maxSessionTimeout": "40000", "forceSync": "yes"]
         }
+        Snapshots.configure(&servers.member)
         return try await PartitionableEnsemble.with(configuration: servers, seed: seed) { ensemble in
             try await withProxies(to: ensemble.ensemble.members[...]) { proxies -> Verdict in
                 let servers = proxies.map(\.connectString).joined(separator: ",")

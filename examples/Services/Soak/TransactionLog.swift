@@ -19,6 +19,8 @@ struct TransactionLog {
         var isCommitted = false
     }
 
+    private static let folder: String = "version-2"
+
     /// The transactions that create or delete znodes, in zxid order.
     private(set) var transactions: [Transaction] = []
 
@@ -28,7 +30,10 @@ struct TransactionLog {
         var counts: [Int64: (transaction: Transaction, members: Int)] = [:]
         for member in members {
             var seen: Set<Int64> = []
-            for transaction in try Self.read("\(member.directory)/data/version-2")
+            let folders = try FileManager.default.contentsOfDirectory(atPath: "\(member.directory)/data").filter {
+                $0.hasPrefix(Self.folder)
+            }
+            for transaction in try folders.flatMap({ try Self.read("\(member.directory)/data/\($0)") })
             where seen.insert(transaction.zxid).inserted {
                 counts[transaction.zxid, default: (transaction, 0)].members += 1
             }
@@ -38,6 +43,12 @@ struct TransactionLog {
             transaction.isCommitted = count > members.count / 2
             return transaction
         }.sorted { $0.zxid < $1.zxid }
+    }
+
+    /// Empties a stopped member's data directory, but keeps its logs for the checks.
+    static func setAsideData(of member: TestServer) throws {
+        let path = "\(member.directory)/data/\(folder)"
+        try FileManager.default.moveItem(atPath: path, toPath: "\(path)-\(UUID())")
     }
 
     private static func read(_ directory: String) throws -> [Transaction] {
@@ -76,7 +87,14 @@ struct TransactionLog {
     private static func add(_ type: Int32, _ file: inout Reader, to transaction: inout Transaction) {
         switch type {
         // create, create2, createContainer, createTTL
-        case 1, 15, 19, 21: transaction.created.append(file.string())
+        case 1, 15, 19, 21:
+            let node = file.string()
+            // The contender that creates a path also creates, deletes and recreates its own znode.
+            if let index = transaction.deleted.lastIndex(of: node), transaction.created.contains(node) {
+                transaction.deleted.remove(at: index)
+            } else {
+                transaction.created.append(node)
+            }
         // delete, deleteContainer
         case 2, 20: transaction.deleted.append(file.string())
         // closeSession

@@ -67,6 +67,10 @@ struct Work: Service {
         case .guardedWrites: [("guard", guardedWrite)]
         case .keySet where assignment.locksKeySet: [("key set", wholeKeySet), ("single key", singleKeyOfSet)]
         case .keySet: (1...4).map { ("single key \($0)", singleKeyOfSet) }
+        case .reusedKeys:
+            (0..<Self.reusedKeyCount).map { index in ("reused key \(index)", { try await reuseKey(index, &$0) }) } + [
+                ("second session", tryReusedKeys)
+            ]
         case .overload: assignment.overloadCalls > 0 ? [("overload", overload)] : []
         case .scheduledJob: [("job", scheduledJob), ("job record", jobRecord)]
         case .longHold: [("long hold", longHold)]
@@ -277,7 +281,12 @@ struct Work: Service {
                 if isCounted {
                     for path in paths { counters[path] = try? await ledger.begin(path, lease.fencingToken) }
                 }
-                if let length { try? await Task.sleep(for: length) } else { try? await rest(until: assignment.end) }
+                if let length, length <= .seconds(5) || assignment.holdLength != nil {
+                    try? await Task.sleep(for: length)
+                } else {
+                    // A graceful shutdown ends a long hold.
+                    try? await rest(until: length.map { .now + $0 } ?? assignment.end)
+                }
                 // Real work takes time to stop, and only then can a lock that is handed over too early have two holders.
                 if shutdown.hasBegun { await Task { try? await Task.sleep(for: assignment.windDown) }.value }
                 // Deliberately write without checking the lease, so that stale writes reach the database.

@@ -6,6 +6,7 @@ enum Workload: String, Codable, CaseIterable, ExpressibleByArgument {
     case recipes
     case guardedWrites = "guarded-writes"
     case keySet = "key-set"
+    case reusedKeys = "reused-keys"
     case overload
     case scheduledJob = "scheduled-job"
     case longHold = "long-hold"
