@@ -39,6 +39,13 @@ import Testing
         #expect(ServerResponse.mayLoseTransactions(version) == isOld)
     }
 
+    @Test func versionsWithTheSnapshotReplayBugAreDetected() {
+        let versions = [
+            [3, 7, 2], [3, 8, 4], [3, 8, 5], [3, 8, 6], [3, 9, 0], [3, 9, 3], [3, 9, 4], [3, 10, 0],
+        ]
+        #expect(versions.filter(ServerResponse.mayHideChildren) == [[3, 8, 5], [3, 8, 6], [3, 9, 4], [3, 10, 0]])
+    }
+
     @Test func childCountAtContainerRemovalRateGetsAdvice() {
         #expect(DoctorCommand.adviceOnPaths(count: 9_999) == nil)
         #expect(DoctorCommand.adviceOnPaths(count: 10_000)?.contains("StripedLock") == true)

@@ -132,6 +132,7 @@ struct DoctorCommand: AsyncParsableCommand {
 
     private func checkMembers(tls: TLS?, _ findings: inout Findings) async -> TimeoutCheck {
         var leaders = 0
+        var hidingServers: [String] = []
         var timings: [ServerTiming] = []
         var certificates = CertificateCheck()
         let servers = ServerProbe.servers(in: connection.connectString, tls: tls)
@@ -164,12 +165,13 @@ struct DoctorCommand: AsyncParsableCommand {
             if let version = response.version, ServerResponse.mayLoseTransactions(version) {
                 findings.warning(
                     "\(server.name) may lose a transaction when a follower catches up",
-                    "update it to 3.8.5, 3.9.4 or later")
+                    "update it to the latest 3.9 release; see \"Server versions\" in the manual")
             } else if let version = response.version, !ServerResponse.isTested(version) {
                 findings.warning(
                     "\(server.name) is newer than the versions that zklock was tested with",
                     "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
             }
+            if response.version.map(ServerResponse.mayHideChildren) == true { hidingServers.append(server.name) }
             let settings = try? await ServerResponse(server.sendCommand("conf").text)
             var timing = await ServerTiming(of: server, settings: settings, mode: mode)
             timing.znodeCount = response["Node count"].flatMap { Int32($0) } ?? 0
@@ -181,6 +183,12 @@ struct DoctorCommand: AsyncParsableCommand {
                         + "\(advice)"
                 )
             }
+        }
+        if !hidingServers.isEmpty {
+            findings.warning(
+                "after a restart, \(hidingServers.joined(separator: ", ")) may overlook a holder whose lock path was just recreated",
+                "use version 0.9.0 or later in all clients, which makes this rare, and check fencing tokens; "
+                    + "see \"Server versions\" in the manual")
         }
         let check = TimeoutCheck(servers: timings)
         for finding in check.findings { findings.add(finding) }

@@ -115,6 +115,11 @@ struct ServerResponse {
         return version.lexicographicallyPrecedes(fixed)
     }
 
+    /// Whether the version may omit znodes from listings after it has loaded a snapshot. No fixed release is known.
+    static func mayHideChildren(_ version: [Int]) -> Bool {
+        !version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 5] : [3, 9, 4])
+    }
+
     /// The versions that the tests run on.
     static let testedVersions = "3.8.0 and 3.9.5"
 
