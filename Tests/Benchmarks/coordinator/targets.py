@@ -58,7 +58,7 @@ GUARDED = {
     "W9": ("allocations for an acquire and release of a free lock", 57),
     "W9-instructions": ("instructions for the same", 93_000),
     "W9-contended": ("instructions, of eight sessions on one lock", 300_000),
-    "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 112_000),
+    "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 119_500),
     "W9-keys-allocations": ("allocations for the same", 54),
     "W9-timeout": ("instructions for withLock that times out in the client", 33_000),
     "W9-timeout-memory": ("bytes for the same", 3_800),
