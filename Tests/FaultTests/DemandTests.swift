@@ -44,7 +44,7 @@ extension FaultTests {
                     try client.lock("/lock", options: .init(fairness: fairness)), ContinuousClock.now, Counter()
                 )
                 try await withThrowingDiscardingTaskGroup { group in
-                    for number in 0..<180 {
+                    for number in 0..<240 {
                         try await Task.sleep(until: start + .seconds(number) / 30)
                         group.addTask {
                             let call = Task {
@@ -52,7 +52,7 @@ extension FaultTests {
                             }
                             try await Task.sleep(for: .seconds(1))
                             call.cancel()
-                            if (try? await call.value) != nil, number >= 60 { finished.add() }
+                            if (try? await call.value) != nil, number >= 120 { finished.add() }
                         }
                     }
                 }

@@ -15,11 +15,8 @@ protocol BodyRunner: AnyObject, Sendable {
     func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID
     func removeStopHandler(_ id: BodyStopID)
 
-    /// Starts the time within which the body must begin, unless the application has had the resource already.
-    func awaitBody()
-
-    /// Throws ``ReturnedGrant`` if that time has passed.
-    func collectForBody() throws
+    /// See ``HeldResource/collect()``.
+    func collect() -> Bool
 
     /// Called when the body returns after its cancellation. Throws if that leaves work unfinished.
     func checkCancelledWork() throws
@@ -54,11 +51,12 @@ extension BodyRunner {
     /// - Parameter scope: The scope of a reentrant lock, which nested calls can join.
     /// - Parameter keys: The keys of a striped lock, whose stripes nested calls can join.
     /// - Parameter shield: Decides whether the caller's cancellation reaches the body.
+    /// - Parameter preparesWork: Whether the body calls ``Lease/beginWork()`` after steps of the recipe's own.
     func run<R>(
         _ body: (Self) async throws -> sending R,
         in scope: ReentrantScope? = nil,
         holding keys: HeldKeys? = nil,
-        shield: CancellationShield? = nil,
+        shield: CancellationShield? = nil, preparesWork: Bool = false,
         isolation: isolated (any Actor)?
     ) async throws -> sending R {
         // Swift 6.2 crashes if `withoutActuallyEscaping` gets a `nonisolated(nonsending)` closure, such as `body`.
@@ -77,14 +75,13 @@ extension BodyRunner {
                 func inScope() -> Task<Void, any Error> { running.start { ReentrantScope.start(in: scope, task) } }
                 return span?.around(inScope) ?? inScope()
             }
-            awaitBody()
             let task = begin {
                 Task {
                     // Captured so that the task runs on the caller's actor.
                     _ = isolation
                     running.begin()
                     defer { running.end() }
-                    try collectForBody()
+                    guard preparesWork || collect() else { throw ReturnedGrant() }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
                     if let lost = lossError(.running) { return progress.lost = lost }
@@ -120,9 +117,12 @@ extension BodyRunner {
                 progress.lost = progress.lost ?? finalLoss
             }
             removeStopHandler(stop)
-            span?.end(progress.hasBegun && bodyError?.isCancellation == false ? bodyError : progress.lost)
+            let isReturned = preparesWork && !collect()
+            span?.end(
+                progress.hasBegun && !isReturned && bodyError?.isCancellation == false ? bodyError : progress.lost)
             await release(after: !progress.hasBegun ? .notStarted : progress.result == nil ? .failed : .finished)
             scope?.leaveEnclosingScope()
+            if isReturned, progress.result == nil { throw ReturnedGrant() }
             if let error = bodyError {
                 guard progress.hasBegun else { throw error }
                 throw client.behavior.error(
@@ -158,9 +158,7 @@ extension Lease: BodyRunner {
         if let observer = id.observer { contender.session?.removeObserver(observer) }
     }
 
-    func awaitBody() { if !isNested { holder.awaitBody() } }
-
-    func collectForBody() throws { if !holder.collect() { throw returnedGrant } }
+    func collect() -> Bool { holder.collect() }
 
     func checkCancelledWork() {}
 

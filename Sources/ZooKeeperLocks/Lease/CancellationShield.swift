@@ -4,7 +4,7 @@ import _ZooKeeperMutex
 
 /// Keeps a caller's cancellation from work that has begun, because other callers need its result.
 final class CancellationShield: Sendable {
-    private enum Stage { case preparing, working, cancelled }
+    private enum Stage { case preparing, working, cancelled, enclosingLockLost }
 
     /// How long work without a `maximumHold` may continue after its caller was cancelled. Only tests change it.
     @TaskLocal static var limit: Duration = .seconds(60)
@@ -26,6 +26,12 @@ final class CancellationShield: Sendable {
         let body = RunningBody.enclosing.last?.body
         let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { body?.cancel() }
         defer { enclosingLoss?.end() }
+        // A body that has only started the calling task shows that it depends on the work by cancelling that task.
+        let distantLoss = EnclosingLoss(in: RunningBody.enclosing, ignoring: lease, includingStarters: true)?.observe {
+            [self] in
+            if stage.withLock({ exchange(&$0, with: .enclosingLockLost) }) == .cancelled { body?.cancel() }
+        }
+        defer { distantLoss?.end() }
         return try await work()
     }
 
@@ -33,7 +39,7 @@ final class CancellationShield: Sendable {
     func absorbsCancellation() -> Bool {
         guard stage.withLock({ exchange(&$0, with: .cancelled) }) == .working else { return false }
         if lease.contender.configuration.maximumHold == nil {
-            lease.contender.limitHold(to: limit)
+            lease.contender.limitHold(to: limit, forcesRelease: false)
             _ = lease.holder.onLoss { [client = lease.client, path = lease.path] reason in
                 guard reason == .heldTooLong else { return }
                 client.reportLimited(

@@ -6,42 +6,55 @@ import _ZooKeeperMutex
 enum GrantCollection: Sendable {
     case collected
     case awaited(Session, DeferredWork.ID)
-    case awaitedBriefly(TimerThread.ID)
+    case awaitedPrecisely(TimerThread.ID)
     /// The grant was released, because no task ran in time.
     case returned(Session)
+    /// A task has since found that out.
+    case returnNoticed
+
+    var isReturned: Bool {
+        switch self {
+        case .returned, .returnNoticed: true
+        case .collected, .awaited, .awaitedPrecisely: false
+        }
+    }
 }
 
 /// The client's threads keep a session alive even if all tasks hang. A grant that does not reach the application is
 /// therefore released, which is safe because no work has begun.
 extension HeldResource {
-    /// Starts the time within which a task must call ``collect()``, unless it is already running.
+    /// Starts the time within which a task must call ``collect()``.
     ///
     /// - Parameter start: When the call's task was last known to run, or `nil` if it is running now.
-    @inline(__always) func awaitCollection(in session: Session, callSince start: Uptime? = nil) {
+    @inline(__always) func awaitCollection(in session: Session, callSince start: @autoclosure () -> Uptime? = nil) {
         let (services, timeout) = (session.services, session.timeout)
-        let limit = services.returnedGrants.withLock { $0.shortLimit(forCallSince: start, sessionTimeout: timeout) }
+        let limit = services.returnedGrants.withLock { $0 }.shortLimit(forCallSince: start(), sessionTimeout: timeout)
         let expire: @Sendable () -> Void = { [self, isShort = limit != nil] in
             returnGrant(in: session, hadShortLimit: isShort)
         }
         withHoldState { state in
-            guard case .collected = state.collection else { return }
             if let limit {
-                return state.collection = .awaitedBriefly(TimerThread.shared.schedule(atUptime: .now + limit, expire))
+                return state.collection = .awaitedPrecisely(TimerThread.shared.schedule(atUptime: .now + limit, expire))
             }
             let intervals = UInt64(timeout.milliseconds / DeferredWork.interval.milliseconds)
             state.collection = .awaited(session, services.deferredWork.schedule(afterIntervals: intervals, expire))
         }
     }
 
-    /// See ``BodyRunner/awaitBody()``.
-    func awaitBody() { if withHoldState({ $0.bodyStage }) == .notStarted { awaitCollection() } }
+    /// Restarts that time, because the call's task is running and about to wait for the servers.
+    func postponeCollection() { withHoldState { $0.lastRequest = .now } }
+
+    /// Like ``collect()``, for a task whose wait has ended. It leaves the time running if a body is to follow.
+    func receive(for collector: CallPlan.Collector?) -> Bool { collector == .body && !isReturned || collect() }
 
     /// Returns `false` if the grant has been returned, in which case the call must wait again.
     func collect() -> Bool {
-        switch withHoldState({ exchange(&$0.collection, with: .collected) }) {
+        switch withHoldState({ exchange(&$0.collection, with: $0.collection.isReturned ? .returnNoticed : .collected) })
+        {
         case .collected: break
+        case .returnNoticed: return false
         case .awaited(let session, let id): session.services.deferredWork.cancel(id)
-        case .awaitedBriefly(let timer): TimerThread.shared.cancel(timer)
+        case .awaitedPrecisely(let timer): TimerThread.shared.cancel(timer)
         case .returned(let session):
             session.services.returnedGrants.withLock { $0.recordResumption() }
             // The timer may not have done this yet.
@@ -51,14 +64,20 @@ extension HeldResource {
         return true
     }
 
-    var isReturned: Bool { withHoldState { if case .returned = $0.collection { true } else { false } } }
+    var isReturned: Bool { withHoldState { $0.collection.isReturned } }
 
     private func returnGrant(in session: Session, hadShortLimit: Bool) {
+        let (timeout, isResponding) = (session.timeout, client.isServerResponding)
         let (isUncollected, isHeld) = withHoldState { state in
-            switch state.collection {
-            case .collected, .returned: return (false, false)
-            case .awaited, .awaitedBriefly: state.collection = .returned(session)
+            if case .collected = state.collection { return (false, false) }
+            if let end = state.lastRequest.map({ (isResponding ? $0 : .now) + timeout }), .now < end {
+                let timer = TimerThread.shared.schedule(atUptime: end) {
+                    self.returnGrant(in: session, hadShortLimit: false)
+                }
+                state.collection = .awaitedPrecisely(timer)
+                return (false, false)
             }
+            state.collection = .returned(session)
             session.services.returnedGrants.withLock { $0.recordReturn(hadShortLimit: hadShortLimit, at: .now) }
             return (true, state.loss == nil && !state.isReleased)
         }
@@ -73,13 +92,6 @@ extension HeldResource {
 }
 
 extension Lease {
-    /// Runs a recipe's own `steps` between the grant and the application's work.
-    ///
-    /// - Throws: ``ReturnedGrant`` if the task has hung during them.
-    func prepare<Value>(_ steps: () async throws -> Value) async throws -> Value {
-        holder.awaitCollection()
-        let result = await Result(awaiting: steps)
-        guard holder.collect() else { throw returnedGrant }
-        return try result.get()
-    }
+    /// Makes a recipe that has prepared its work a holder. Throws ``ReturnedGrant`` if its task has hung before.
+    func beginWork() throws { if !collect() { throw ReturnedGrant() } }
 }

@@ -16,9 +16,6 @@ protocol HeldResource: AnyObject, Sendable {
     /// Forcibly releases a resource whose holder exceeded `limit` and did not stop when it was notified.
     func forceRelease(after limit: Duration)
 
-    /// Calls ``awaitCollection(in:callSince:)`` for a task that is running now.
-    func awaitCollection()
-
     /// Starts to release a resource on which no work has begun. It may be called more than once.
     func releaseUncollected()
 
@@ -26,7 +23,6 @@ protocol HeldResource: AnyObject, Sendable {
     // specializes them for each type.
     var isReleased: Bool { get }
     func collect() -> Bool
-    func awaitBody()
     func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int
     func removeLossHandler(_ key: Int)
     func events() -> AsyncStream<Event>
@@ -134,31 +130,29 @@ extension HeldResource {
     ///
     /// The holder is warned when 10% of `limit` remains, and the hold ends at the limit. After a further 10% of
     /// `limit`, anything that is still held is forcibly released. A progress report restarts the limit.
-    func limitHold(to limit: Duration) { limitHold(to: limit.bounded, from: .now) }
-
-    /// A holder that has lost its lease cannot postpone the forced release.
-    func recordProgress() { withHoldState { if $0.loss == nil { $0.lastProgress = .now } } }
-
-    private func limitHold(to limit: Duration, from start: Uptime) {
+    func limitHold(to limit: Duration, from start: Uptime = .now, forcesRelease: Bool = true) {
+        let limit = limit.bounded
         let end = (start + limit).instant
+        @Sendable func restartsAfterProgress(_ holder: Self) -> Bool {
+            guard let progress = holder.withHoldState({ $0.lastProgress }), progress > start else { return false }
+            holder.limitHold(to: limit, from: progress, forcesRelease: forcesRelease)
+            return true
+        }
         schedule(at: end - limit / 10) { holder in
-            guard !holder.restartLimit(limit, afterProgressSince: start) else { return }
+            guard !restartsAfterProgress(holder) else { return }
             holder.notify(.holdEnds(end))
             holder.schedule(at: end) { holder in
-                guard !holder.restartLimit(limit, afterProgressSince: start) else { return }
+                guard !restartsAfterProgress(holder) else { return }
                 holder.endEarly(.heldTooLong)
                 // Start the grace period when the holder is notified, because a process that was paused has had no time
                 // to stop.
-                holder.schedule(at: .now + limit / 10) { $0.forceRelease(after: limit) }
+                if forcesRelease { holder.schedule(at: .now + limit / 10) { $0.forceRelease(after: limit) } }
             }
         }
     }
 
-    private func restartLimit(_ limit: Duration, afterProgressSince start: Uptime) -> Bool {
-        guard let progress = withHoldState({ $0.lastProgress }), progress > start else { return false }
-        limitHold(to: limit, from: progress)
-        return true
-    }
+    /// A holder that has lost its lease cannot postpone the forced release.
+    func recordProgress() { withHoldState { if $0.loss == nil { $0.lastProgress = .now } } }
 
     private func schedule(at instant: ContinuousClock.Instant, _ body: @escaping @Sendable (Self) -> Void) {
         let timer = TimerThread.shared.schedule(at: instant) { [weak self] in

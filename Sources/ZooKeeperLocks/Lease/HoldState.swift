@@ -16,6 +16,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     private(set) var isReleased = false
     var bodyStage = BodyStage.notStarted
     var collection = GrantCollection.collected
+    /// When the call last sent a request under this grant.
+    var lastRequest: Uptime?
     /// When the holder last reported progress.
     var lastProgress: Uptime?
     /// The latest sticky event, which is replayed to listeners that are added later.

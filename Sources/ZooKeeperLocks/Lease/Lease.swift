@@ -16,16 +16,13 @@ public final class Lease: Sendable {
     /// The contender that was granted the lock, or one turn on a shared contender.
     let holder: any LeaseHolder
     let origin: (file: String, line: Int)
-    /// The error that makes the acquiring call wait again.
-    let returnedGrant: ReturnedGrant
     /// Set for a nested `withLock` of a reentrant lock. It is resolved when the nested lease is released, which does
     /// not release the lock.
     private let nestedRelease: Promise<Void>?
     private let deferral = ReleaseDeferral()
 
     /// Creates the lease of a contender, or of one turn on a shared contender.
-    init(of holder: some LeaseHolder, token: FencingToken, deadline: Uptime?, file: String, line: Int) {
-        returnedGrant = ReturnedGrant(deadline: deadline)
+    init(of holder: some LeaseHolder, token: FencingToken, file: String, line: Int) {
         fencingToken = token
         self.holder = holder
         origin = (file, line)
@@ -37,7 +34,6 @@ public final class Lease: Sendable {
     init(joining lease: Lease, file: String, line: Int) {
         fencingToken = lease.fencingToken
         holder = lease.holder
-        returnedGrant = lease.returnedGrant
         origin = (file, line)
         nestedRelease = Promise()
     }

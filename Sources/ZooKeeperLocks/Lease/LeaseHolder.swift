@@ -21,8 +21,6 @@ protocol LeaseHolder: HeldResource where Event == LeaseEvent {
 }
 
 extension LeaseHolder {
-    func awaitCollection() { if let session = contender.session { awaitCollection(in: session) } }
-
     func releaseUncollected() { requestRelease() }
 
     /// Notifies all listeners of a loss, and arranges for any remaining znodes to be deleted once the lease has

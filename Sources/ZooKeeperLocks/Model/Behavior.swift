@@ -72,7 +72,7 @@ struct Behavior {
 
     // MARK: Cancellation and loss
 
-    /// Whether calls leave a crowded queue early if earlier calls were cancelled in it; see ``CancellationHistory``.
+    /// Whether calls leave a crowded queue early while deadlines keep cancelling them; see ``CancellationHistory``.
     var anticipatesCancellations: Bool { includesV4 }
 
     /// Whether a graceful shutdown ends the sequences that observe a recipe.
@@ -111,7 +111,7 @@ struct Behavior {
 
     /// A graceful shutdown ends a wait just before `cancelWhenGracefulShutdown` cancels the task, or just after. Both
     /// orders must give the same error.
-    @inline(never) private func untyped(_ error: any Error) -> any Error {
+    @inline(never) func untyped(_ error: any Error) -> any Error {
         guard !isV1, Task.isCancelled || ServiceShutdown.hasBegun else { return error }
         return error.isCancellation || (error as? LockError)?.category == .shuttingDown ? CancellationError() : error
     }

@@ -67,6 +67,12 @@ final class ObservedWait: Sendable {
         record(isUnavailable ? .unavailable : outcome, isHandover: false)
     }
 
+    /// Ends a wait without counting it, because its recipe repeats it or reports the failure.
+    func discard() {
+        span?.end(nil as (any Error)?)
+        record(nil, isHandover: false)
+    }
+
     /// Counts a call that was rejected without having begun a wait.
     static func recordRejection(in metrics: LockMetrics?) {
         #if MetricsSupport
@@ -74,17 +80,18 @@ final class ObservedWait: Sendable {
         #endif
     }
 
-    private func record(_ outcome: Outcome, isHandover: Bool) {
+    private func record(_ outcome: Outcome?, isHandover: Bool) {
         #if MetricsSupport
         guard let (metrics, start, key) = observed else { return }
         let (series, nanoseconds) = (metrics.series, (Uptime.now - start).nanoseconds)
         series.waiting.decrement()
         if let key { series.longestWait?.remove(key) }
+        if metrics.isPartOfTotals { metrics.totals.waiting.decrement() }
+        guard let outcome else { return }
         series.calls[outcome]?.increment()
         if isHandover { series.contended?.increment() }
         if outcome == .acquired || outcome == .timedOut { series.waits?.recordNanoseconds(nanoseconds) }
         guard metrics.isPartOfTotals else { return }
-        metrics.totals.waiting.decrement()
         if isHandover { metrics.totals.handovers.increment() }
         metrics.totals.waits[outcome]?.recordNanoseconds(nanoseconds)
         #endif

@@ -23,10 +23,8 @@ extension BatchClaim {
         line: Int = #line,
         _ body: (ClaimedBatch) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
-            }.run({ try await body($0) }, isolation: isolation)
+        try await client.run({ try await body($0) }, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await claim(items, upTo: count, plan, file: file, line: line)
         }
     }
 }
@@ -50,9 +48,8 @@ extension LeaderElection {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped { try await campaign(timeout: timeout, file: file, line: line) }.run(
-                { try await body($0) }, isolation: isolation)
+        try await client.run({ try await body($0) }, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await campaign(plan, resignsOnRequest: false, file: file, line: line)
         }
     }
 }
@@ -67,14 +64,8 @@ extension KeyedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        var timeout = timeout
-        while true {
-            let held = try await client.behavior.untyped {
-                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-            }
-            do {
-                return try await held.run({ try await body($0) }, isolation: isolation)
-            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
+        try await client.run({ try await body($0) }, template.plan(timeout), isolation: isolation) { plan in
+            try await checkedLock(key).joinOrAcquire(plan, file: file, line: line)
         }
     }
 
@@ -151,14 +142,8 @@ extension DistributedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        var timeout = timeout
-        while true {
-            let held = try await client.behavior.untyped {
-                try await joinOrAcquire(timeout: timeout, file: file, line: line)
-            }
-            do {
-                return try await held.run({ try await body($0) }, isolation: isolation)
-            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
+        try await client.run({ try await body($0) }, queue.plan(timeout), isolation: isolation) { plan in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 
@@ -181,9 +166,9 @@ extension DistributedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
-                { try await body($0) }, isolation: isolation)
+        try await client.runIfAvailable({ try await body($0) }, timeout, isolation: isolation) {
+            plan async throws(LockError) in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 }
@@ -234,9 +219,8 @@ extension MultiLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await newLease(timeout: timeout, file: file, line: line).run(
-                { try await body($0) }, isolation: isolation)
+        try await client.run({ try await body($0) }, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 
@@ -259,9 +243,9 @@ extension MultiLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
-                { try await body($0) }, isolation: isolation)
+        try await client.runIfAvailable({ try await body($0) }, timeout, isolation: isolation) {
+            plan async throws(LockError) in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 }
@@ -275,10 +259,8 @@ extension DistributedReadWriteLock.Side {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }
-                .run(
-                    { try await body($0) }, isolation: isolation)
+        try await client.run({ try await body($0) }, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 
@@ -289,9 +271,9 @@ extension DistributedReadWriteLock.Side {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await ReturnedGrant.retrying(nil, isolation: isolation) { _ in
-            try await leaseIfAvailable(timeout: nil, file: file, line: line)?.run(
-                { try await body($0) }, isolation: isolation)
+        try await client.runIfAvailable({ try await body($0) }, .zero, isolation: isolation) {
+            plan async throws(LockError) in
+            try await joinOrTry(plan, file: file, line: line)
         }
     }
 
@@ -303,9 +285,9 @@ extension DistributedReadWriteLock.Side {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(
-                { try await body($0) }, isolation: isolation)
+        try await client.runIfAvailable({ try await body($0) }, timeout, isolation: isolation) {
+            plan async throws(LockError) in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 }
@@ -320,11 +302,8 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
-            }
-            .run({ try await body($0) }, isolation: isolation)
+        try await client.run({ try await body($0) }, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(count, plan, file: file, line: line)
         }
     }
 
@@ -336,11 +315,8 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await joinOrAcquire(1, timeout: timeout, file: file, line: line)
-            }
-            .run({ try await body($0) }, isolation: isolation)
+        try await client.run({ try await body($0) }, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(1, plan, file: file, line: line)
         }
     }
 
@@ -376,10 +352,9 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.leaseUnlessTimedOut { () async throws(LockError) in
-                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
-            }?.run({ try await body($0) }, isolation: isolation)
+        try await client.runIfAvailable({ try await body($0) }, timeout, isolation: isolation) {
+            plan async throws(LockError) in
+            try await joinOrAcquire(count, plan, file: file, line: line)
         }
     }
 
@@ -391,10 +366,9 @@ extension DistributedSemaphore {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.leaseUnlessTimedOut { () async throws(LockError) in
-                try await joinOrAcquire(1, timeout: timeout, file: file, line: line)
-            }?.run({ try await body($0) }, isolation: isolation)
+        try await client.runIfAvailable({ try await body($0) }, timeout, isolation: isolation) {
+            plan async throws(LockError) in
+            try await joinOrAcquire(1, plan, file: file, line: line)
         }
     }
 }
@@ -446,11 +420,8 @@ extension StripedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
-            }
-            .run({ try await body($0) }, isolation: isolation)
+        try await client.run({ try await body($0) }, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(keys, timeout: timeout, plan, file: file, line: line)
         }
     }
 
@@ -475,10 +446,9 @@ extension StripedLock {
         line: Int = #line,
         _ body: (Lease) async throws(Failure) -> R
     ) async throws -> R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.leaseUnlessTimedOut { () async throws(LockError) in
-                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
-            }?.run({ try await body($0) }, isolation: isolation)
+        try await client.runIfAvailable({ try await body($0) }, timeout, isolation: isolation) {
+            plan async throws(LockError) in
+            try await joinOrAcquire(keys, timeout: timeout, plan, file: file, line: line)
         }
     }
 }

@@ -112,7 +112,7 @@ extension TurnWorld {
             processes[number].machine.lost(node, reason)
             perform(number)
         case .reportExit(let departure, _):
-            processes[number].machine.entryFailed(node, isTaken: departure == .unavailable)
+            processes[number].machine.entryFailed(node)
             settled(number, node)
         case .yield(let own):
             for other in processes[number].contenders.keys.sorted()

@@ -96,11 +96,61 @@ private actor Instance {
             if let holder { try await release(holder, to: instance, on: client) }
             try await waitUntil { instance.executor.isHung || runs.value > 0 }
             guard runs.value == 0 else { return }
-            try await expectNoContenders(of: client, "hung after \(jobs) jobs")
+            await instance.executor.drain()
+            // A job that has recorded its start is a holder, and must then run that attempt.
+            let hasStarted = try await recipe == .job ? client.jobControl("/r").status()?.runs.isEmpty == false : false
+            if !hasStarted { try await expectNoContenders(of: client, "hung after \(jobs) jobs") }
             instance.executor.allow(.max)
-            guard recipe != .job else { return try await waitUntil { runs.value > 0 } }
+            guard recipe != .job else {
+                try await waitUntil { runs.value > 0 }
+                return try await waitUntil {
+                    try await client.jobControl("/r").status()?.runs.last?.outcome == .succeeded
+                }
+            }
             try await call.value
             #expect(runs.value == 1)
+        }
+    }
+
+    @Test(arguments: [CalledRecipe.lock, .turn, .replacedPermit, .result, .batch])
+    func callReturnsOnlyOneGrantHoweverSlowItsActorIs(recipe: CalledRecipe) async throws {
+        let lines = Recorder<String>()
+        try await MemoryEnsemble().with(Self.configuration.logging(to: lines)) { client in
+            let (instance, runs) = (Instance(), Counter())
+            defer { instance.executor.allow(.max) }
+            instance.executor.allow(0)
+            let call = Task { try await instance.call(recipe, on: client) { runs.add() } }
+            for grant in 1...2 {
+                repeat {
+                    instance.executor.allow(1)
+                    try await waitUntil { instance.executor.isHung }
+                    await instance.executor.drain()
+                } while try await contenders(of: client, under: NodePath("/r")) == 0 && runs.value == 0
+                if grant == 1 { try await expectNoContenders(of: client, "the first grant remains") }
+            }
+            try await Task.sleep(for: Self.configuration.sessionTimeout + .seconds(1))
+            instance.executor.allow(.max)
+            try await call.value
+            #expect(lines.all.count { $0.contains("did not start the work") } <= 1 && runs.value == 1)
+        }
+    }
+
+    @Test(arguments: [nil, Duration.seconds(1)]) func busyServersAfterAGrantAreNoHangButCanTimeOut(timeout: Duration?)
+        async throws
+    {
+        let (lines, end) = (Recorder<String>(), ContinuousClock.now + .seconds(timeout == nil ? 5 : 600))
+        try await InterceptedEnsemble(tick: 500).with(Self.configuration.logging(to: lines)) { client, requests in
+            let entries = Counter()
+            requests.setRule { request in
+                if request.entryCount > 0 { entries.add() }
+                return entries.value > 0 && request.path?.name == "result" && .now < end
+                    ? .reject(.throttled) : .forward
+            }
+            let result = try await within(.seconds(60)) {
+                try? await client.runOnce("/r").value(timeout: timeout) { _ in [1] }
+            }
+            #expect(result == (timeout == nil ? [1] : nil), .timing)
+            #expect(!lines.all.contains { $0.contains("did not start the work") }, .timing)
         }
     }
 

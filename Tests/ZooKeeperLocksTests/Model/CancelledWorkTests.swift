@@ -77,6 +77,61 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func limitOfACancelledCallerKeepsTheLockUntilTheBodyEnds() async throws {
+        try await with { client in
+            let (once, isCancelled, mayFinish) = (try client.runOnce("/once"), Promise<Void>(), Promise<Void>())
+            let call = CancellationShield.$limit.withValue(.milliseconds(20)) {
+                Task {
+                    try await once.run { _ in
+                        await readRows()
+                        isCancelled.resolve(())
+                        await mayFinish.value()
+                    }
+                }
+            }
+            await started.value()
+            call.cancel()
+            await isCancelled.value()
+            await #expect(throws: LockError.self) { try await once.run(timeout: .milliseconds(500)) { _ in } }
+            mayFinish.resolve(())
+            _ = await call.result
+        }
+    }
+
+    @Test func bodyThatCancelsWithItsCallerStoresNothing() async throws {
+        try await with { client in
+            var options = RunOnce.Options(maximumHold: .seconds(86_400))
+            options.cancelsWithCaller = true
+            let once = try client.runOnce("/once", options: options)
+            let call = Task { try await once.run { _ in await readRows() } }
+            await started.value()
+            call.cancel()
+            await #expect(throws: CancellationError.self) { try await call.value }
+            let stored = try await once.current()
+            #expect(stored == nil)
+        }
+    }
+
+    @Test(arguments: [false, true]) func lossOfAnEnclosingLockReachesTheBodyThroughACancelledTask(
+        isCancelledFirst: Bool
+    ) async throws {
+        try await with { client in
+            let once = try client.runOnce("/once", options: .init(maximumHold: .seconds(86_400)))
+            await #expect(throws: LockError.self) {
+                try await client.lock("/outer").withLock { outer in
+                    let call = Task { try await once.run { _ in await readRows() } }
+                    await started.value()
+                    if isCancelledFirst { call.cancel() }
+                    outer.holder.endEarly(.nodeDeleted)
+                    call.cancel()
+                    try await call.value
+                }
+            }
+            let stored = try await once.current()
+            #expect(stored == nil)
+        }
+    }
+
     @Test func lossOfAnEnclosingLockCancelsAStartedBody() async throws {
         try await with { client in
             let once = try client.runOnce("/once", options: .init(maximumHold: .seconds(86_400)))

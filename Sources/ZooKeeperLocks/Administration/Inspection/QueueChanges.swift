@@ -47,7 +47,8 @@ public struct QueueChanges: AsyncSequence, Sendable {
         public mutating func next(
             isolation actor: isolated (any Actor)?
         ) async throws(ZooKeeperError) -> QueueSnapshot? {
-            try await state.reader.client.observe(state.reader.path, &self) { iterator async throws(ZooKeeperError) in
+            try await state.reader.client.observe(state.reader.path, &self, isFirst: state.last == nil) {
+                iterator async throws(ZooKeeperError) in
                 try await iterator.cursor.next(&iterator.state) { state async throws(ZooKeeperError) in
                     let (snapshot, watch) = try await Self.read(&state.reader)
                     // The snapshot is unchanged if a child was created and deleted again, or if only the session changed.

@@ -147,8 +147,8 @@ extension Contender: LeaseHolder {
     /// Releases the lock once. All callers wait for that same release, unless `awaitsRelease` is `false`.
     func release() async {
         requestRelease()
-        if let start = ticket.crowdedSince, Task.isCancelled, !configuration.sharesResult, configuration.turns == nil {
-            lockQueue.recordCancellation(in: ticket.queues, waitingSince: start)
+        if let wait = ticket.crowdedWait, configuration.turns == nil {
+            lockQueue.recordEnd(of: wait, in: ticket.queues)
         }
         guard configuration.awaitsRelease else { return }
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [driver] in driver.cleanupTimedOut() }

@@ -130,7 +130,9 @@ final class Contender: Sendable {
         if let onReport {
             onReport(.waitFinished(outcome))
         } else if case .granted(let grant) = outcome {
-            awaitCollection(in: grant.session, callSince: ticket.reservation?.arrival)
+            if ticket.plan.collector != nil {
+                awaitCollection(in: grant.session, callSince: ticket.reservation?.arrival)
+            }
             // Measure the hold from the grant rather than from when the task resumes, because that task may itself be
             // stuck.
             if let limit = configuration.maximumHold { limitHold(to: limit) }
@@ -143,8 +145,7 @@ final class Contender: Sendable {
     /// Returns the lease, or `nil` if the lock was not granted.
     @inline(never) func lease(file: String, line: Int) -> Lease? {
         guard let czxid = state.withLock({ $0.grant?.own.czxid }) else { return nil }
-        return Lease(
-            of: self, token: FencingToken(rawValue: czxid), deadline: ticket.plan.limit?.end, file: file, line: line)
+        return Lease(of: self, token: FencingToken(rawValue: czxid), file: file, line: line)
     }
 
     /// The reason why the contender exited without the lock, or `nil` if it has not done so.

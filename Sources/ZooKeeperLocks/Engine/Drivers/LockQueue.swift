@@ -53,9 +53,9 @@ final class LockQueue: Sendable {
         metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
     }
 
-    /// Creates a copy of `other` with a different policy.
-    convenience init(_ other: LockQueue, policy: QueuePolicy) {
-        self.init(other, Settings(other.configuration, policy, parentData: nil))
+    /// Creates a copy of `other` with a different policy, and optionally a different configuration.
+    convenience init(_ other: LockQueue, policy: QueuePolicy, configuration: QueueConfiguration? = nil) {
+        self.init(other, Settings(configuration ?? other.configuration, policy, parentData: nil))
     }
 
     /// Creates the queue of one key from that of its keyed lock, whose settings have been validated for every key.
@@ -68,6 +68,11 @@ final class LockQueue: Sendable {
     private init(_ other: LockQueue, _ settings: Settings) {
         (path, pathHash, parentHash) = (other.path, other.pathHash, other.parentHash)
         (client, metrics, self.settings) = (other.client, other.metrics, settings)
+    }
+
+    /// Returns the plan of a call whose first step is a wait in this queue, unless it joins an enclosing scope.
+    @inline(never) func plan(_ timeout: Duration?) -> CallPlan {
+        CallPlan(timeout, on: client, waitsFirst: !configuration.isReentrant)
     }
 
     /// Returns the queue to use for a call in the current task; see ``Owner/withLabel(_:isolation:_:)``.
@@ -111,7 +116,7 @@ final class LockQueue: Sendable {
 
     /// Returns whether the call's grant was returned, or its first attempt has timed out; see ``CancellationHistory``.
     @inline(never) private func mustWaitAgain(_ ticket: LockTicket, after outcome: LockTicket.Outcome) -> Bool {
-        if case .entered(let contender) = outcome, !contender.collect() { return true }
+        if case .entered(let contender) = outcome, !contender.receive(for: ticket.plan.collector) { return true }
         return ticket.firstAttempt != nil && ticket.interruption == .timedOut && !outcome.isGranted
     }
 
@@ -119,6 +124,7 @@ final class LockQueue: Sendable {
         _ ticket: inout LockTicket, _ outcome: inout LockTicket.Outcome, _ call: CallPlan
     ) async throws(LockError) {
         var call = call.withPlace
+        call.collector = ticket.plan.collector
         if case .entered(let contender) = outcome, contender.exitInfo == nil {
             await contender.release()
             call = call.afterReturnedGrant
@@ -165,18 +171,19 @@ final class LockQueue: Sendable {
 
     @inline(never) private func report(_ error: consuming LockError, of ticket: LockTicket) -> LockError {
         let error = ticket.plan.hasObstacle ? ticket.plan.explaining(error) : error
-        // A call that shares a result cancels its own wait when that result arrives.
-        if let start = ticket.crowdedSince, Task.isCancelled, !configuration.sharesResult {
-            recordCancellation(in: ticket.queues, waitingSince: start)
+        if let wait = ticket.crowdedWait, Task.isCancelled { recordEnd(of: wait, in: ticket.queues) }
+        if case .permitsDisagree = error, configuration.readInitialData != nil {
+            ticket.observed?.discard()
+        } else {
+            ticket.observed?.ended(with: error, timeout: ticket.plan.timeout)
         }
-        ticket.observed?.ended(with: error, timeout: ticket.plan.timeout)
         return error
     }
 
     /// Acquires the lock only if it is available, and returns `nil` otherwise.
-    func tryAcquire(file: String, line: Int) async throws(LockError) -> Lease? {
+    func tryAcquire(_ call: CallPlan = .unlimited, file: String, line: Int) async throws(LockError) -> Lease? {
         try await unlessTimedOut { () async throws(LockError) in
-            try await acquire(following: CallPlan(within: .zero), file: file, line: line)
+            try await acquire(following: call.asTry, file: file, line: line)
         }
     }
 }

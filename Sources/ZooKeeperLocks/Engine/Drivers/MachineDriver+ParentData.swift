@@ -11,18 +11,30 @@ extension MachineDriver {
             switch result {
             case .success(.data(let data, let stat)):
                 guard data.isEmpty else { return handler(.success(data)) }
-                session.submit(.set(path, data: initialData, version: stat.version), deadline: deadline) {
-                    [self] result in
-                    switch result {
-                    case .success: handler(.success(initialData))
-                    case .failure(let failure) where failure.code == .badVersion:
-                        read(path, orWrite: initialData, in: session, handler: handler)
-                    case .failure(let failure): handler(.failure(failure.requiringPermission("write", on: path)))
+                let fail: @Sendable (RequestFailure) -> Void = { handler(.failure($0)) }
+                resolve(initialData, orFail: fail) { [self] data in
+                    session.submit(.set(path, data: data, version: stat.version), deadline: deadline) { [self] result in
+                        guard case .failure(let failure) = result else { return handler(.success(data)) }
+                        if failure.code == .badVersion {
+                            return read(path, orWrite: data, in: session, handler: handler)
+                        }
+                        fail(failure.requiringPermission("write", on: path))
                     }
                 }
             case .success: handler(.failure(.unexpectedReply))
             case .failure(let failure): handler(.failure(failure))
             }
+        }
+    }
+
+    /// Calls `body` with `initialData`, or with the result of ``QueueConfiguration/readInitialData``.
+    func resolve(
+        _ initialData: [UInt8], orFail fail: @escaping @Sendable (RequestFailure) -> Void,
+        _ body: @escaping @Sendable ([UInt8]) -> Void
+    ) {
+        guard let read = configuration.readInitialData else { return body(initialData) }
+        Task.detached {
+            do throws(ZooKeeperError) { body(try await read()) } catch { fail(RequestFailure(error.code)) }
         }
     }
 

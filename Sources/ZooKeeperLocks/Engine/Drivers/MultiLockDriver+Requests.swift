@@ -50,6 +50,10 @@ extension MultiLockDriver {
             }
             entry.post(.removedAll($0.map { _ in }))
         }
+        // A record can fail on a stale version, and a caller that has continued cannot wait for a retry.
+        if !recording.isEmpty, !configuration.awaitsRelease {
+            session.submit(MultiLockMachine.deletion(of: nodes, recording: [:], in: paths), deadline: deadline) { _ in }
+        }
         for handoff in handoffs { handoff() }
     }
 

@@ -30,6 +30,8 @@ struct QueueConfiguration: Sendable {
     /// the release.
     var isSingleUse = false
     var expectsBusyQueue = false
+    /// Returns the data for a path that is missing or empty, if that depends on other znodes.
+    var readInitialData: (@Sendable () async throws(ZooKeeperError) -> [UInt8])?
     /// The path of the keyed lock that this queue belongs to, if any.
     var keyedParent: NodePath?
     /// Whether a call lasts as long as its service. It is admitted first, and outlasts the client's limits.

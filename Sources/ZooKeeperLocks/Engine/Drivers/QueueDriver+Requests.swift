@@ -13,13 +13,16 @@ extension QueueDriver {
             list(path, joining: step == QueueMachine.refreshPositionStep, entry) { .listed(step: step, $0) }
         case .listAndWatch: listAndWatch(queueRequest, in: 0, entry)
         case .createParents:
+            let fail: @Sendable (RequestFailure) -> Void = { entry.post(queueRequest.event(.failure($0))) }
             createKeyedParent(entry) { [self] failure in
-                if let failure { return entry.post(queueRequest.event(.failure(failure))) }
-                entry.session.ensureExists(
-                    path, data: lockQueue.parentData, acl: configuration.acl,
-                    from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline,
-                    onCreate: { entry.driver.expectNewPath(ofQueue: 0) },
-                    handler: { entry.post(queueRequest.event($0.map { .done })) })
+                if let failure { return fail(failure) }
+                resolve(lockQueue.parentData, orFail: fail) { [self] data in
+                    entry.session.ensureExists(
+                        path, data: data, acl: configuration.acl,
+                        from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline,
+                        onCreate: { entry.driver.expectNewPath(ofQueue: 0) },
+                        handler: { entry.post(queueRequest.event($0.map { .done })) })
+                }
             }
         case .watch(let name): watch(name, queueRequest, in: 0, entry)
         case .touch(let name): touch(name, queueRequest, entry)
@@ -109,6 +112,8 @@ extension QueueDriver {
         session.submit(request, deadline: deadline) {
             entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
         }
+        // The record can fail on a stale version, and a caller that has continued cannot wait for a retry.
+        if version != nil, !isAwaited { session.submit(.delete(node(name), version: nil), deadline: deadline) { _ in } }
         for handoff in handoffs { handoff() }
     }
 

@@ -19,9 +19,10 @@ final class EnclosingLoss: Sendable {
     /// Returns `nil` if no body awaits the current task.
     ///
     /// - Parameter ignored: A lease whose loss is not reported.
-    convenience init?(in bodies: [RunningBody.Enclosing], ignoring ignored: Lease?) {
+    /// - Parameter includingStarters: Whether to include bodies that started the task, but may not await it.
+    convenience init?(in bodies: [RunningBody.Enclosing], ignoring ignored: Lease?, includingStarters: Bool = false) {
         let resources = bodies.compactMap { enclosing -> (any HeldResource)? in
-            guard enclosing.awaitsCurrentTask else { return nil }
+            guard enclosing.awaitsCurrentTask || includingStarters else { return nil }
             guard let lease = enclosing.body.lease else { return enclosing.body.holder as? any HeldResource }
             return lease === ignored ? nil : lease.holder
         }

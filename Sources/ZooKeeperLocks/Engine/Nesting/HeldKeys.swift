@@ -6,7 +6,7 @@ import _ZooKeeperMutex
 /// A call can join only if the body is certain to await it, so the body outlives every call that joins. If the
 /// body releases its lease early, the stripes stay locked until the call has ended, because they protect its keys too.
 /// Calls are admitted one at a time, as they would be by the stripe's own queue.
-final class HeldKeys: Sendable {
+final class HeldKeys: BodyGrant {
     let lease: Lease
     private let path: NodePath
     let layout: StripeLayout

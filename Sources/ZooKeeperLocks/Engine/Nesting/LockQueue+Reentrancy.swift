@@ -2,16 +2,17 @@ import ZooKeeper
 
 extension LockQueue {
     /// The lease and the reentrant scope that a body runs in.
-    struct BodyLease: Sendable {
+    struct BodyLease: BodyGrant {
         var lease: Lease
         /// Set for a reentrant recipe.
         var scope: ReentrantScope?
+        var preparesWork: Bool = false
 
         /// Runs `body` under the lease, and then releases the lease or leaves the scope that it joined.
         @inline(__always) func run<R>(
             _ body: (Lease) async throws -> sending R, isolation: isolated (any Actor)?
         ) async throws -> sending R {
-            try await lease.run(body, in: scope, isolation: isolation)
+            try await lease.run(body, in: scope, preparesWork: preparesWork, isolation: isolation)
         }
     }
 

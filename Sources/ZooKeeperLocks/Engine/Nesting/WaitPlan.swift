@@ -23,6 +23,7 @@ struct WaitPlan: Sendable {
     let isForHolder: Bool
     /// Whether a graceful shutdown of the caller's service ends the wait.
     let endsWithService: Bool
+    let collector: CallPlan.Collector?
     /// What the calling task holds in the same client.
     let caller: AdmissionDemand.Caller
     private var obstacle: Obstacle?
@@ -41,7 +42,7 @@ struct WaitPlan: Sendable {
 
     /// Creates the plan of a shared contender, which waits for as long as any of its tasks does, even in a shutdown.
     init(sharedAtDepth depth: Int, onlyIfAvailable: Bool) {
-        (isForHolder, endsWithService, caller) = (true, false, .init(depth: depth))
+        (isForHolder, endsWithService, collector, caller) = (true, false, nil, .init(depth: depth))
         timeout = onlyIfAvailable ? .zero : nil
     }
 
@@ -50,7 +51,7 @@ struct WaitPlan: Sendable {
     @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, _ call: CallPlan) throws(LockError) {
         try call.validate(on: lockQueue.path)
         let timeout = call.remainder(on: lockQueue.client)
-        self.timeout = timeout
+        (self.timeout, collector) = (timeout, call.collector)
         let bodies = RunningBody.enclosing
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet || ServiceShutdown.hasBegun else {
             (caller, isForHolder, endsWithService) = (.init(), false, timeout != .zero)

@@ -26,10 +26,8 @@ extension BatchClaim {
         line: Int = #line,
         _ body: (ClaimedBatch) async throws -> sending R
     ) async throws -> sending R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
-            }.run(body, isolation: isolation)
+        try await client.run(body, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await claim(items, upTo: count, plan, file: file, line: line)
         }
     }
 }
@@ -57,7 +55,7 @@ extension ClaimedBatch {
     }
 }
 
-extension ClaimedBatch: BodyRunner {
+extension ClaimedBatch: BodyRunner, BodyGrant {
     var client: ZooKeeperClient { recipe.client }
     var endsWithService: Bool { false }
 
@@ -83,7 +81,11 @@ extension ClaimedBatch: BodyRunner {
 
     func removeStopHandler(_ id: BodyStopID) { removeLossHandler(id.lossHandler) }
 
-    func collectForBody() throws { if !collect() { throw ReturnedGrant() } }
+    func run<R>(_ body: (ClaimedBatch) async throws -> sending R, isolation: isolated (any Actor)?) async throws
+        -> sending R
+    {
+        try await run(body, in: nil, isolation: isolation)
+    }
 
     func checkCancelledWork() throws {
         if core.withLock(\.holdsAnyItem), !client.behavior.acceptsCancelledWork(at: path) { throw CancellationError() }

@@ -82,6 +82,8 @@ public struct BatchClaim: Sendable {
     /// The options that the batch claim was created with.
     public let options: Options
     let metrics: LockMetrics?
+    /// The ``CallPlan/collector`` of the call that uses this copy.
+    var collector: CallPlan.Collector?
 
     /// The maximum length, in UTF-8 bytes, of an item's name that is stored without escaping. Before the behaviour
     /// version `.v3`, longer names are rejected.
@@ -136,21 +138,28 @@ public struct BatchClaim: Sendable {
     public func claim(
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
-        let items = items.map(ItemName.init)
+        try await claim(items, upTo: count, CallPlan(timeout, on: client), file: file, line: line)
+    }
+
+    func claim(_ ids: [String], upTo count: Int, _ plan: CallPlan, file: String, line: Int) async throws(LockError)
+        -> ClaimedBatch
+    {
+        let items = ids.map(ItemName.init)
         if let error = validationError(items, count) { throw .session(error) }
-        var plan = CallPlan(timeout, on: client)
-        let limit = try client.behavior.claimLimit(plan.timeout, on: path)
+        var (plan, recipe) = (plan, self)
+        recipe.collector = plan.collector
+        let timeout = plan.collector != nil ? plan.timeout : plan.remainder(on: client).map { max($0, .seconds(1)) }
+        let limit = try client.behavior.claimLimit(timeout, on: path)
         guard limit > .zero else { throw .session(Timeout(path: path).silenceError("batch claim", of: client)) }
         let place = try plan.takePlace(at: path, on: client, metrics: metrics, operation: "batch claim")
         defer { place?.leave() }
-        while true {
-            let deadline = ContinuousClock.now + limit.bounded
-            let batch = try await CallPlan.endingAtShutdown(of: client, on: path, operation: "batch claim") {
-                () async throws(LockError) in
-                try await claim(items, upTo: count, by: deadline, (file, line))
-            }
-            if batch.collect() { return batch }
+        let deadline = ContinuousClock.now + limit.bounded
+        let batch = try await CallPlan.endingAtShutdown(of: client, on: path, operation: "batch claim") {
+            [recipe] () async throws(LockError) in
+            try await recipe.claim(items, upTo: count, by: deadline, (file, line))
         }
+        if batch.receive(for: plan.collector) { return batch }
+        return try await claim(ids, upTo: count, plan.afterReturnedGrant, file: file, line: line)
     }
 
     private func claim(

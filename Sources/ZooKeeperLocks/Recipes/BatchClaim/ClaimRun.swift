@@ -114,7 +114,7 @@ final class ClaimRun: RequestOwner {
                     previousOwner: $0.previous), $0.paths)
         }
         let batch = ClaimedBatch(recipe, claimed, session, label: label, file: origin.file, line: origin.line)
-        batch.awaitCollection()
+        if recipe.collector != nil, !batch.isEmpty { batch.awaitCollection(in: session) }
         core.withLock { $0.batch = batch }
     }
 

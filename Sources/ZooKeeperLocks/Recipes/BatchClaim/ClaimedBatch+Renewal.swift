@@ -44,6 +44,7 @@ extension ClaimedBatch {
         guard let first = claimed.first else { return nil }
         while !session.leaseValidity.isValid(at: .now) {
             if case .ended(let code) = session.connectionStatus { return RequestFailure(code) }
+            postponeCollection()
             session.reconnectIfLeaseIsStuck()
             let limit = min(deadline, .now + session.timeout)
             let result = await session.perform(.commit([.check(first.paths.marker, version: nil)]), deadline: limit)
@@ -130,8 +131,6 @@ extension ClaimedBatch: HeldResource {
     func withHoldState<R: Sendable>(_ body: (inout HoldState<ClaimEvent>) -> R) -> R {
         core.withLock { body(&$0.holdState) }
     }
-
-    func awaitCollection() { if !isEmpty { awaitCollection(in: session) } }
 
     func endEarly(_ reason: LossReason) {
         let (lost, loss) = core.withLock { core -> ([Int], HoldState<ClaimEvent>.Loss?) in

@@ -76,7 +76,8 @@ public struct Leaders: AsyncSequence, Sendable {
         public mutating func next(
             isolation actor: isolated (any Actor)?
         ) async throws(ZooKeeperError) -> Leader?? {
-            try await state.client.observe(state.path, &self) { iterator async throws(ZooKeeperError) in
+            try await state.client.observe(state.path, &self, isFirst: state.last == nil) {
+                iterator async throws(ZooKeeperError) in
                 try await iterator.nextDespiteShutdown()
             }
         }

@@ -123,9 +123,8 @@ public struct LeaderElection: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped { try await campaign(timeout: timeout, file: file, line: line) }.run(
-                body, isolation: isolation)
+        try await client.run(body, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await campaign(plan, resignsOnRequest: false, file: file, line: line)
         }
     }
 
@@ -136,16 +135,16 @@ public struct LeaderElection: Sendable {
     public func campaign(
         timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease {
-        try await campaign(timeout: timeout, resignsOnRequest: false, file: file, line: line)
+        try await campaign(lock.queue.plan(timeout), resignsOnRequest: false, file: file, line: line).lease
     }
 
-    private func campaign(
-        timeout: Duration?, resignsOnRequest: Bool, file: String, line: Int
-    ) async throws(LockError) -> Lease {
+    func campaign(
+        _ plan: CallPlan, resignsOnRequest: Bool, file: String, line: Int
+    ) async throws(LockError) -> LockQueue.BodyLease {
         let reporter = TermReporter(self)
-        let lease = try await lock.acquire(timeout: timeout, file: file, line: line)
+        let lease = try await lock.acquire(plan, file: file, line: line)
         reporter.reportTerm(of: lease, resignsOnRequest: resignsOnRequest)
-        return lease
+        return .init(lease: lease)
     }
 
     /// Takes part in the election until the calling task is cancelled, and runs `lead` each time this candidate becomes
@@ -175,11 +174,14 @@ public struct LeaderElection: Sendable {
         while !client.mustStopCurrentTask {
             var elected = ContinuousClock.now
             do {
-                let lease = try await campaign(
-                    timeout: nil, resignsOnRequest: options.revocationGracePeriod != nil, file: file, line: line)
-                elected = .now
-                try await lease.run({ try await runTerm(of: $0, lead) }, isolation: isolation)
-            } catch LockError.lost(path, _, token: _), is ReturnedGrant {
+                try await client.run({ try await runTerm(of: $0, lead) }, .unlimited, isolation: isolation) {
+                    plan -> LockQueue.BodyLease in
+                    let grant = try await campaign(
+                        plan, resignsOnRequest: options.revocationGracePeriod != nil, file: file, line: line)
+                    elected = .now
+                    return grant
+                }
+            } catch LockError.lost(path, _, token: _) {
                 // Rejoin the election.
             } catch  where client.isOrderlyStop(error) {
                 return

@@ -1,4 +1,5 @@
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// An observer's latest information about an election, and whether that information may be out of date.
 public struct LeaderView: Hashable, Sendable {
@@ -29,9 +30,12 @@ extension LeaderElection {
         let publisher = Task { await publishViews(to: continuation) }
         continuation.onTermination = { _ in publisher.cancel() }
         guard client.behavior.endsSequencesAtShutdown else { return views }
+        let isFirst = Locked(true)
         return Views {
             var views = views
-            return try await client.observe(path, &views) { views in try await views.first { _ in true } }
+            return try await client.observe(path, &views, isFirst: isFirst.withLock { exchange(&$0, with: false) }) {
+                views in try await views.first { _ in true }
+            }
         }
     }
 

@@ -30,7 +30,7 @@ public struct KeyedLock: Sendable {
     /// The settings that the lock was created with.
     public var options: Options { Options(template.configuration) }
     /// The settings of every key's queue. No contender enters this queue itself.
-    private let template: LockQueue
+    let template: LockQueue
 
     /// Creates a keyed lock at `path`. This does not contact the servers.
     ///
@@ -100,14 +100,8 @@ public struct KeyedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        var timeout = timeout
-        while true {
-            let held = try await client.behavior.untyped {
-                try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
-            }
-            do {
-                return try await held.run(body, isolation: isolation)
-            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
+        try await client.run(body, template.plan(timeout), isolation: isolation) { plan in
+            try await checkedLock(key).joinOrAcquire(plan, file: file, line: line)
         }
     }
 

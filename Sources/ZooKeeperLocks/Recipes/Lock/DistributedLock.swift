@@ -90,7 +90,7 @@ public struct DistributedLock: Sendable {
             CallPlan(timeout, on: client, waitsFirst: true), onPosition: onPosition, file: file, line: line)
     }
 
-    @inline(__always) private func acquire(
+    @inline(__always) func acquire(
         _ plan: CallPlan, onPosition: (@Sendable (QueuePosition) -> Void)? = nil, file: String, line: Int
     ) async throws(LockError) -> Lease {
         guard let share else {
@@ -161,14 +161,8 @@ public struct DistributedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        var timeout = timeout
-        while true {
-            let held = try await client.behavior.untyped {
-                try await joinOrAcquire(timeout: timeout, file: file, line: line)
-            }
-            do {
-                return try await held.run(body, isolation: isolation)
-            } catch { try ReturnedGrant.shorten(&timeout, after: error) }
+        try await client.run(body, queue.plan(timeout), isolation: isolation) { plan in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 
@@ -210,24 +204,25 @@ public struct DistributedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+        try await client.runIfAvailable(body, timeout, isolation: isolation) { plan async throws(LockError) in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 
-    func joinOrAcquire(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {
+    @inline(__always) func joinOrAcquire(_ plan: CallPlan, file: String, line: Int) async throws(LockError)
+        -> LockQueue.BodyLease
+    {
         guard queue.configuration.isReentrant else {
-            return LockQueue.BodyLease(lease: try await acquire(timeout: timeout, file: file, line: line))
+            return LockQueue.BodyLease(lease: try await acquire(plan, file: file, line: line))
         }
-        return try await reenter(timeout: timeout, file: file, line: line)
+        return try await reenter(plan, file: file, line: line)
     }
 
     /// Not inlined, so that the waiters of other locks do not pay for its async frame.
-    @inline(never) private func reenter(
-        timeout: Duration?, file: String, line: Int
-    ) async throws(LockError) -> LockQueue.BodyLease {
-        let plan = CallPlan(timeout, on: client)
-        return try await queue.joinOrAcquire(plan, file: file, line: line) { _ async throws(LockError) in
+    @inline(never) private func reenter(_ plan: CallPlan, file: String, line: Int) async throws(LockError)
+        -> LockQueue.BodyLease
+    {
+        try await queue.joinOrAcquire(plan, file: file, line: line) { _ async throws(LockError) in
             try await acquire(plan, file: file, line: line)
         }
     }

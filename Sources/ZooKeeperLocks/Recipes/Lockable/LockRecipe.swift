@@ -5,68 +5,57 @@ import ZooKeeper
 ///
 /// They are not requirements of ``Lockable`` itself, because a test double should need to implement only one method.
 protocol LockRecipe: Lockable<Lease> {
-    /// Acquires a new lease, as the recipe's `acquire` does, for a method with untyped `throws`.
-    func newLease(timeout: Duration?, file: String, line: Int) async throws -> Lease
+    var client: ZooKeeperClient { get }
 
-    /// Returns the lease that the recipe's `withLockIfAvailable` runs its body under, or `nil` if it returns `nil`.
-    ///
-    /// - Parameter timeout: `nil` for the overload that has no timeout.
-    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws -> LockQueue.BodyLease?
+    func acquire(timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int)
+        async throws(LockError) -> Lease
+
+    /// Returns the lease that a body runs under.
+    func joinOrAcquire(_ plan: CallPlan, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease
+
+    /// Does the same for the `withLockIfAvailable` that has no timeout.
+    func joinOrTry(_ plan: CallPlan, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease
 }
 
-extension DistributedLock: LockRecipe {
+extension LockRecipe {
+    /// Acquires a new lease for a method with untyped `throws`.
     func newLease(timeout: Duration?, file: String, line: Int) async throws -> Lease {
-        try await client.behavior.untyped { try await acquire(timeout: timeout, file: file, line: line) }
-    }
-
-    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws -> LockQueue.BodyLease? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(timeout: timeout ?? .zero, file: file, line: line)
+        try await client.behavior.untyped {
+            try await acquire(timeout: timeout, onPosition: nil, file: file, line: line)
         }
     }
+
+    func joinOrTry(_ plan: CallPlan, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {
+        try await joinOrAcquire(plan, file: file, line: line)
+    }
 }
+
+extension DistributedLock: LockRecipe {}
 
 extension DistributedReadWriteLock.Side: LockRecipe {
-    func newLease(timeout: Duration?, file: String, line: Int) async throws -> Lease {
-        try await client.behavior.untyped { try await acquire(timeout: timeout, file: file, line: line) }
+    func joinOrAcquire(_ plan: CallPlan, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {
+        try await joinOrAcquire(plan, onlyIfAvailable: false, file: file, line: line)
     }
 
-    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws -> LockQueue.BodyLease? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(timeout: timeout ?? .zero, onlyIfAvailable: timeout == nil, file: file, line: line)
-        }
+    func joinOrTry(_ plan: CallPlan, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {
+        try await joinOrAcquire(plan, onlyIfAvailable: true, file: file, line: line)
     }
 }
 
 extension DistributedSemaphore: LockRecipe {
-    func newLease(timeout: Duration?, file: String, line: Int) async throws -> Lease {
-        try await client.behavior.untyped { try await acquire(timeout: timeout, file: file, line: line) }
+    func acquire(timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int)
+        async throws(LockError) -> Lease
+    {
+        try await acquire(permits: 1, timeout: timeout, onPosition: onPosition, file: file, line: line)
     }
 
-    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws -> LockQueue.BodyLease? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(1, timeout: timeout ?? .zero, file: file, line: line)
-        }
+    func joinOrAcquire(_ plan: CallPlan, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {
+        try await joinOrAcquire(1, plan, file: file, line: line)
     }
 }
 
 extension MultiLock: LockRecipe {
-    func newLease(timeout: Duration?, file: String, line: Int) async throws -> Lease {
-        try await client.behavior.untyped { try await acquire(timeout: timeout, file: file, line: line) }
-    }
-
-    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws -> LockQueue.BodyLease? {
-        try await client.leaseUnlessTimedOut { () async throws(LockError) in
-            LockQueue.BodyLease(lease: try await acquire(timeout: timeout ?? .zero, file: file, line: line))
-        }
-    }
-}
-
-extension ZooKeeperClient {
-    /// Like ``unlessTimedOut(_:)``, for a method with untyped `throws`.
-    @inline(__always) func leaseUnlessTimedOut<Held: Sendable>(
-        _ acquire: () async throws(LockError) -> Held
-    ) async throws -> Held? {
-        try await behavior.untyped { try await unlessTimedOut(acquire) }
+    func joinOrAcquire(_ plan: CallPlan, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {
+        .init(lease: try await queue.acquire(queues, following: plan, file: file, line: line))
     }
 }

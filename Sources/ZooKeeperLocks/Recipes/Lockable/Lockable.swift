@@ -45,8 +45,6 @@ extension Lockable {
     ) async throws -> sending R {
         let grant = try await acquireLease(timeout: timeout)
         if let lease = grant as? Lease {
-            // The application's `acquireLease` may have begun to work, so this grant must not be returned.
-            _ = lease.currentLoss(.running)
             return try await lease.run({ _ in try await body(grant) }, isolation: isolation)
         }
         do {
@@ -111,12 +109,16 @@ extension Lockable {
         _ body: (Grant) async throws -> sending R
     ) async throws -> sending R? {
         if let recipe = self as? any LockRecipe {
-            return try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout -> R? in
-                // A recipe's `Grant` is `Lease`, so the cast cannot fail.
-                guard let held = try await recipe.leaseIfAvailable(timeout: timeout, file: file, line: line),
-                    let grant = held.lease as? Grant
-                else { return nil }
-                return try await held.run({ _ in try await body(grant) }, isolation: isolation)
+            return try await recipe.client.runIfAvailable(
+                { (lease: Lease) in
+                    // A recipe's `Grant` is `Lease`, so the cast cannot fail.
+                    guard let grant = lease as? Grant else { throw LockError.released(lease.path) }
+                    return try await body(grant)
+                }, timeout ?? .zero, isolation: isolation
+            ) { plan async throws(LockError) in
+                try await timeout == nil
+                    ? recipe.joinOrTry(plan, file: file, line: line)
+                    : recipe.joinOrAcquire(plan, file: file, line: line)
             }
         }
         var isAcquired = false

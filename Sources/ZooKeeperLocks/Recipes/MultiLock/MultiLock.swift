@@ -165,8 +165,8 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await newLease(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        try await client.run(body, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 
@@ -194,8 +194,8 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+        try await client.runIfAvailable(body, timeout, isolation: isolation) { plan async throws(LockError) in
+            try await joinOrAcquire(plan, file: file, line: line)
         }
     }
 }

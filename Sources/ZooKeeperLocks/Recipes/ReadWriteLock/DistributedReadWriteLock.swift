@@ -109,7 +109,7 @@ public struct DistributedReadWriteLock: Sendable {
             }
             try checkNesting(in: outer)
             // Do not wait: a contender that blocks this request may itself be waiting for the outer lease.
-            if let lease = try await queue.tryAcquire(file: file, line: line) { return lease }
+            if let lease = try await queue.tryAcquire(plan, file: file, line: line) { return lease }
             throw .wouldDeadlock(
                 queue.path,
                 "this task already holds the read lock, and a queued writer is waiting for it; use the outer lease")
@@ -146,10 +146,8 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R {
-            try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-                try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }
-                    .run(
-                        body, isolation: isolation)
+            try await client.run(body, CallPlan(timeout, on: client), isolation: isolation) { plan in
+                try await joinOrAcquire(plan, file: file, line: line)
             }
         }
 
@@ -163,8 +161,8 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            try await ReturnedGrant.retrying(nil, isolation: isolation) { _ in
-                try await leaseIfAvailable(timeout: nil, file: file, line: line)?.run(body, isolation: isolation)
+            try await client.runIfAvailable(body, .zero, isolation: isolation) { plan async throws(LockError) in
+                try await joinOrTry(plan, file: file, line: line)
             }
         }
 
@@ -180,16 +178,15 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-                try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+            try await client.runIfAvailable(body, timeout, isolation: isolation) { plan async throws(LockError) in
+                try await joinOrAcquire(plan, file: file, line: line)
             }
         }
 
         func joinOrAcquire(
-            timeout: Duration?, onlyIfAvailable: Bool = false, file: String, line: Int
+            _ plan: CallPlan, onlyIfAvailable: Bool, file: String, line: Int
         ) async throws(LockError) -> LockQueue.BodyLease {
-            let plan = CallPlan(timeout, on: client)
-            return try await queue.joinOrAcquire(
+            try await queue.joinOrAcquire(
                 plan,
                 mayOutlastScope: queue.configuration.isReentrant && client.behavior.letsStartedTasksWait
                     && enclosingLease == nil, file: file, line: line
@@ -197,8 +194,8 @@ public struct DistributedReadWriteLock: Sendable {
                 guard onlyIfAvailable else { return try await acquire(plan, onPosition: nil, file: file, line: line) }
                 // If a nested reader is blocked by a writer, report the lock as unavailable instead of throwing
                 // `wouldDeadlock`.
-                if let lease = try await tryAcquire(file: file, line: line) { return lease }
-                throw .timedOut(queue.path, ahead: 1, holder: nil)
+                if let outer = enclosingLease { try checkNesting(in: outer) }
+                return try await queue.acquire(following: plan, file: file, line: line)
             }
         }
 

@@ -14,21 +14,24 @@ extension RunOnce {
 
     /// Runs the lease's body, and returns `nil` if the lock was lost or returned before the computation began.
     func run(
-        _ compute: (Lease) async throws -> [UInt8], _ call: Call, holding lease: Lease, isolation: isolated (any Actor)?
+        _ compute: (Lease) async throws -> [UInt8], _ call: Call, _ plan: CallPlan, holding lease: Lease,
+        isolation: isolated (any Actor)?
     ) async throws -> [UInt8]? {
-        let shield = client.behavior.shieldsComputations ? CancellationShield(for: lease) : nil
+        let shield =
+            client.behavior.shieldsComputations && !options.cancelsWithCaller ? CancellationShield(for: lease) : nil
         var (hasBegun, result): (Bool, [UInt8]?) = (false, nil)
         do {
             try await lease.run(
                 { lease in
-                    result = try await readOrCompute(call, lease) {
+                    result = try await readOrCompute(call, plan, lease) {
+                        try lease.beginWork()
                         try lease.checkHeld()
                         _ = lease.currentLoss(.running)
                         hasBegun = true
                         guard let shield else { return try await compute(lease) }
                         return try await shield.run { try await compute(lease) }
                     }
-                }, shield: shield, isolation: isolation)
+                }, shield: shield, preparesWork: true, isolation: isolation)
         } catch is ReturnedGrant {
             return nil
         } catch LockError.lost(_, let reason, _) where result != nil || !hasBegun && reason != .heldTooLong {
@@ -39,21 +42,21 @@ extension RunOnce {
     }
 
     private func readOrCompute(
-        _ call: Call, _ lease: Lease, _ compute: () async throws -> [UInt8]
+        _ call: Call, _ plan: CallPlan, _ lease: Lease, _ compute: () async throws -> [UInt8]
     ) async throws -> [UInt8] {
         if let bytes = call.localResult { return bytes }
         let evaluator = call.evaluator
+        var deadline = plan.waits ? plan.deadline : .now + client.behavior.responseLimit
+        // A grant may arrive just before the deadline.
+        var step: CallPlan { CallPlan(within: deadline.map { max($0 - .now, .seconds(1)) }) }
         while true {
             // The previous holder may already have stored a result.
-            let (snapshot, decision) = try await lease.prepare {
-                let snapshot = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
-                    try await readResultForWriting()
-                }
-                let decision = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
-                    try await evaluate(snapshot, evaluator)
-                }
-                return (snapshot, decision)
+            let snapshot = try await step.retry(with: client, on: path, holding: lease, readResultForWriting)
+            let decision = try await step.retry(with: client, on: path, holding: lease) {
+                () async throws(ZooKeeperError) in
+                try await evaluate(snapshot, evaluator)
             }
+            deadline = nil
             if let value = try value(of: decision) { return value }
             let start = ContinuousClock.now
             let bytes: [UInt8]

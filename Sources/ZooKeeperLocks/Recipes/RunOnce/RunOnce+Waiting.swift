@@ -20,7 +20,7 @@ extension RunOnce {
         if plan.timeout == nil, !Task.isCancelled {
             try WaitPlan.checkForSelfDeadlock(lock.queue, holding: Nesting(of: client))
         }
-        let (contention, start) = (call.group.contention, Uptime.now)
+        let contention = call.group.contention
         let onPosition: @Sendable (QueuePosition) -> Void = { if $0.ahead > 0 { contention.resolve(()) } }
         // A call has no position while it waits for admission or for its first listing.
         let delay = min(plan.remainder(on: client) ?? .seconds(2), .seconds(2)) / 2
@@ -30,13 +30,9 @@ extension RunOnce {
             group.addTask {
                 .lock(
                     await Result { () async throws(LockError) in
-                        let lease = try await lock.queue.acquire(
-                            following: plan, onPosition: plan.waits ? onPosition : nil, file: file, line: line)
-                        // The caller's task has yet to receive it.
-                        if let session = lease.contender.session {
-                            lease.contender.awaitCollection(in: session, callSince: start)
-                        }
-                        return lease
+                        try await lock.queue.acquire(
+                            following: plan.collectedByBody, onPosition: plan.waits ? onPosition : nil, file: file,
+                            line: line)
                     })
             }
             group.addTask {
@@ -50,15 +46,12 @@ extension RunOnce {
                 case .result(let decision?) where role == nil: role = .success(.resolved(decision))
                 case .lock(let lease) where role == nil: role = lease.map { .lockAcquired($0) }
                 // The lock was granted, but the result arrived first.
-                case .lock(.success(let lease)): if lease.holder.collect() { await lease.release() }
+                case .lock(.success(let lease)): if lease.collect() { await lease.release() }
                 case .lock, .result: break
                 }
                 if role != nil { group.cancelAll() }
             }
             return role ?? .failure(.cancelled(path))
-        }
-        if Task.isCancelled, contention.current != nil {
-            lock.queue.recordCancellation(waitingSince: Uptime(call.start))
         }
         return try role.get()
     }

@@ -47,6 +47,12 @@ public struct RunOnce: Sendable {
         /// The name under which the recipe appears in metrics. See ``DistributedLock/Options/metricsName``.
         public var metricsName: String?
 
+        /// Whether cancelling the caller also cancels a computation that has started, as it always does before `.v4`.
+        ///
+        /// Set this if the caller feeds the computation, as with an upload. Otherwise a cancellation can truncate the input,
+        /// and the partial result is stored.
+        public var cancelsWithCaller: Bool = false
+
         /// Creates the default options.
         public init() {}
 
@@ -143,7 +149,8 @@ public struct RunOnce: Sendable {
     /// the same result, that call throws ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
     ///
     /// Since the behaviour version `.v4`, cancelling the caller does not cancel a `compute` that has started, and the call
-    /// returns its result. Without ``Options/maximumHold``, `compute` then has one more minute. It runs at most once in each
+    /// returns its result. Without ``Options/maximumHold``, `compute` is cancelled a minute later. Set
+    /// ``Options/cancelsWithCaller`` if it reads input from its caller. It runs at most once in each
     /// call, and its result is discarded if it returns after a loss. <doc:EarlierVersions> describes the other versions.
     ///
     /// Like a wait for a lock, this call survives connection loss and unresponsive servers. The result is stored in the
@@ -153,7 +160,7 @@ public struct RunOnce: Sendable {
     /// - Parameters:
     ///   - timeout: The maximum time to wait for another process's result or for the lock, including server round
     ///     trips, or `nil` for no limit. With a timeout of zero, the call waits for the server but not for other
-    ///     processes. The timeout no longer applies once the caller holds the lock.
+    ///     processes. The timeout no longer applies once `compute` has started.
     ///   - isolation: The actor on which `compute` runs. Defaults to the caller's actor.
     ///   - file: The caller's file, which is logged if the lease is dropped without being released.
     ///   - line: The caller's line, which is logged with `file`.
@@ -181,7 +188,7 @@ public struct RunOnce: Sendable {
         _ compute: (Lease) async throws -> [UInt8]
     ) async throws -> [UInt8] {
         try plan.validate("run once", on: path)
-        let unplaced = plan
+        var unplaced = plan
         var plan = plan
         // The first check counts as waiting too, because the reads of a stampede would delay every other lock.
         var place = try plan.takePlace(at: lock.path, on: client, metrics: lock.queue.metrics)
@@ -198,8 +205,9 @@ public struct RunOnce: Sendable {
                 if let value = try value(of: decision) { return value }
             case .lockAcquired(let lease):
                 place.take()?.leave()
+                if let value = try await run(compute, call, plan, holding: lease, isolation: isolation) { return value }
+                if lease.holder.isReturned || lease.contender.ticket.plan.collector == nil { unplaced.collector = nil }
                 plan = unplaced
-                if let value = try await run(compute, call, holding: lease, isolation: isolation) { return value }
                 // After the deadline, one more try finds out what the obstacle is.
                 if plan.hasExpired, exchange(&isLastTry, with: true) {
                     throw Timeout(path: lock.path).error(of: client)

@@ -71,8 +71,10 @@ struct JobRunner {
         let (decision, timetable, now) = decide(record, control.value, holdsLock: false)
         switch decision {
         case .run:
-            try await job.lock.withLock(isolation: isolation, file: origin.file, line: origin.line) { lease in
-                try await attemptIfDue(holding: lease, body)
+            let (lock, origin) = (job.lock, origin)
+            try await lock.client.run({ try await attemptIfDue(holding: $0, body) }, .unlimited, isolation: isolation) {
+                LockQueue.BodyLease(
+                    lease: try await lock.acquire($0, file: origin.file, line: origin.line), preparesWork: true)
             }
         case .reject(let request, let reason):
             guard try await change(control, { $0.reject(request, reason: reason) }) else { break }
@@ -165,19 +167,16 @@ struct JobRunner {
         defer { limit?.cancel() }
         while !isStopping {
             policy.beginRead(at: readClock())
-            let state = try await lease.prepare { try await job.ledger.read(holding: lease) }
+            let state = try await job.ledger.read(holding: lease)
             let (decision, timetable, now) = decide(state.record.value, state.control.value, holdsLock: true)
             guard case .run(let period, let request) = decision else { return }
             let publishes =
                 request == nil && timetables.needsPublishing(timetable, over: state.control.value)
             let attempt: JobLedger.Attempt?
             do {
-                attempt = try await lease.prepare {
-                    try await job.ledger.begin(
-                        period, of: identity, request: request, timetable: publishes ? timetable : nil, in: state,
-                        at: now,
-                        checksClock: job.options.clock == nil, holding: lease)
-                }
+                attempt = try await job.ledger.begin(
+                    period, of: identity, request: request, timetable: publishes ? timetable : nil, in: state, at: now,
+                    checksClock: job.options.clock == nil, holding: lease)
             } catch let error as JobLedger.ClockError {
                 reporter.log(
                     .error, "a scheduled job was skipped because of a wrong clock", ["zookeeper.error": "\(error)"])

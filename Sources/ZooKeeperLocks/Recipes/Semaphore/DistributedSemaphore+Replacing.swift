@@ -20,8 +20,7 @@ extension DistributedSemaphore {
     ///
     /// Until the path is changed, a single request for more than the previous number of permits throws
     /// ``LockError/permitsDisagree(_:expected:found:)``. If the new number is smaller, each acquire takes one extra
-    /// request during that time. The value also reads the stored number before its first acquire, and occasionally
-    /// afterwards.
+    /// request during that time. After the change, a value's first acquire takes longer, so keep and reuse it.
     ///
     /// - Parameters:
     ///   - path: The path of the semaphore.

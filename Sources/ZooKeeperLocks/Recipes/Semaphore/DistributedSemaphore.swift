@@ -164,11 +164,8 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
-            }
-            .run(body, isolation: isolation)
+        try await client.run(body, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(count, plan, file: file, line: line)
         }
     }
 
@@ -199,17 +196,14 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.leaseUnlessTimedOut { () async throws(LockError) in
-                try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
-            }?.run(body, isolation: isolation)
+        try await client.runIfAvailable(body, timeout, isolation: isolation) { plan async throws(LockError) in
+            try await joinOrAcquire(count, plan, file: file, line: line)
         }
     }
 
     func joinOrAcquire(
-        _ count: Int, timeout: Duration?, file: String, line: Int
+        _ count: Int, _ plan: CallPlan, file: String, line: Int
     ) async throws(LockError) -> LockQueue.BodyLease {
-        let plan = CallPlan(timeout, on: client)
         var queue = try queue(for: count)
         // During a rolling update, the path may have fewer permits than this process specifies.
         if let transition, options.isReentrant {

@@ -23,12 +23,7 @@ final class PermitTransition: Sendable {
         /// The last known number of permits stored at the path.
         var stored: Int
         var reserve: PermitReserve?
-        /// When `stored` was last read.
-        var readTime: Uptime?
     }
-
-    /// How long the stored number is used without reading it again.
-    private static let refreshInterval: Duration = .seconds(1)
 
     private let permits: Int
     private let previous: Int
@@ -48,12 +43,9 @@ final class PermitTransition: Sendable {
         var plan = plan
         let place = try plan.takePlace(for: queue)
         defer { place?.leave() }
-        do {
-            try await refreshStoredPermits(queue, plan)
-        } catch {
-            // The queue cannot count a call that never reaches it.
-            ObservedWait.start(queue)?.ended(with: error, timeout: plan.timeout)
-            throw error
+        var configuration = queue.configuration
+        configuration.readInitialData = { [self] () async throws(ZooKeeperError) in
+            ParentData.semaphore(try await initialPermits(queue))
         }
         while true {
             let (stored, known) = state.withLock { ($0.stored, $0.reserve) }
@@ -66,16 +58,17 @@ final class PermitTransition: Sendable {
                 if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, plan) }
                 var policy = queue.policy
                 policy.permits = stored
-                let lease = try await LockQueue(queue, policy: policy)
-                    .acquire(following: plan, onPosition: onPosition, file: file, line: line)
-                if stored <= permits { return lease }
-                if try await isCovered(lease, by: reserve, queue, plan) { return lease }
+                let lease = try await LockQueue(queue, policy: policy, configuration: configuration)
+                    .acquire(following: plan.collectedByBody, onPosition: onPosition, file: file, line: line)
+                let isCovered = try await stored <= permits ? true : isCovered(lease, by: reserve, queue, plan)
+                if isCovered, lease.holder.receive(for: plan.collector) { return lease }
+                if !lease.collect() || lease.contender.ticket.plan.collector == nil { plan = plan.afterReturnedGrant }
                 state.withLock { $0.reserve = nil }
                 await lease.release()
             } catch {
                 guard case .permitsDisagree(_, _, let found) = error else { throw error }
                 guard let found, found != stored, found == permits || found == previous else {
-                    throw .permitsDisagree(queue.path, expected: permits, found: found)
+                    throw counted(.permitsDisagree(queue.path, expected: permits, found: found), queue, plan)
                 }
                 state.withLock { $0 = State(stored: found) }
             }
@@ -90,30 +83,34 @@ final class PermitTransition: Sendable {
         return min(permits, try await storedPermits(queue, plan) ?? permits)
     }
 
-    /// Joining the queue reveals another number, but not that the path has been deleted.
-    private func refreshStoredPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) {
-        let isCurrent = state.withLock { $0.readTime.map { .now - $0 < Self.refreshInterval } == true }
-        guard !isCurrent, let found = try await storedPermits(queue, plan), found == permits || found == previous else {
-            return
-        }
-        state.withLock { $0 = State(stored: found, reserve: $0.stored == found ? $0.reserve : nil, readTime: .now) }
+    /// Reports a failure that the queue has not counted.
+    private func counted(_ error: LockError, _ queue: LockQueue, _ plan: CallPlan) -> LockError {
+        ObservedWait.start(queue)?.ended(with: error, timeout: plan.timeout)
+        return error
     }
 
     /// A missing path gets the previous number, because old clients may still join, unless all semaphores under one of its
     /// ancestors have been changed.
+    private func initialPermits(_ queue: LockQueue) async throws(ZooKeeperError) -> Int {
+        try await PermitChanges.inherited(by: queue.path, queue.client).replaced[previous] == permits
+            ? permits : previous
+    }
+
     private func storedPermits(_ queue: LockQueue, _ plan: CallPlan) async throws(LockError) -> Int? {
-        try await plan.perform(with: queue.client, on: queue.path) { [self] () async throws(ZooKeeperError) in
-            guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
-                let changed = try await PermitChanges.inherited(by: queue.path, queue.client).replaced[previous]
-                return changed == permits ? permits : previous
+        do {
+            return try await plan.perform(with: queue.client, on: queue.path) {
+                [self] () async throws(ZooKeeperError) in
+                let data = try await queue.client.getIfExists(queue.path)?.data ?? []
+                return try await data.isEmpty ? initialPermits(queue) : ParentData(data).permits
             }
-            return ParentData(data).permits
-        }
+        } catch { throw counted(error, queue, plan) }
     }
 
     private func reserveExcess(
         _ stored: Int, _ queue: LockQueue, _ plan: CallPlan
     ) async throws(LockError) -> PermitReserve? {
+        let found = try await storedPermits(queue, plan)
+        guard found == stored else { throw .permitsDisagree(queue.path, expected: permits, found: found) }
         let reserve = try await plan.perform(with: queue.client, on: queue.path) {
             [self] () async throws(ZooKeeperError) in
             try await PermitReserve.ensure(
@@ -128,16 +125,15 @@ final class PermitTransition: Sendable {
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
-            // A lease that is returned meanwhile is no longer held, so the call waits again.
-            lease.holder.awaitCollection()
             let exists = try await plan.perform(
                 with: queue.client, on: queue.path, holding: plan.timeout == nil ? lease : nil
             ) { () async throws(ZooKeeperError) in
-                try await reserve.exists(at: queue.path, queue.client)
+                lease.holder.postponeCollection()
+                return try await reserve.exists(at: queue.path, queue.client)
             }
-            return lease.holder.collect() && exists && lease.isHeld
+            return exists && lease.isHeld
         } catch {
-            guard lease.holder.collect() else { return false }
+            guard lease.collect() else { return false }
             // The lost lease was never returned to the caller, so rejoin the queue instead of throwing.
             if case .lost = error { return false }
             await lease.release()

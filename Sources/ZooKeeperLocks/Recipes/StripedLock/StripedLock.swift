@@ -225,11 +225,8 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.behavior.untyped {
-                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
-            }
-            .run(body, isolation: isolation)
+        try await client.run(body, CallPlan(timeout, on: client), isolation: isolation) { plan in
+            try await joinOrAcquire(keys, timeout: timeout, plan, file: file, line: line)
         }
     }
 
@@ -259,18 +256,15 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await ReturnedGrant.retrying(timeout, isolation: isolation) { timeout in
-            try await client.leaseUnlessTimedOut { () async throws(LockError) in
-                try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
-            }?.run(body, isolation: isolation)
+        try await client.runIfAvailable(body, timeout, isolation: isolation) { plan async throws(LockError) in
+            try await joinOrAcquire(keys, timeout: timeout, plan, file: file, line: line)
         }
     }
 
     /// Joins the lease of an enclosing body if it covers the stripes of `keys`. Otherwise, acquires the stripes.
     func joinOrAcquire(
-        _ keys: [String], timeout: Duration?, file: String, line: Int
+        _ keys: [String], timeout: Duration?, _ plan: CallPlan, file: String, line: Int
     ) async throws(LockError) -> HeldKeys {
-        let plan = CallPlan(timeout, on: client)
         let enclosing = HeldKeys.enclosing(at: path, on: client)
         // The layout cannot change while a stripe is held.
         if let held = enclosing.last { _ = transition?.update(held.layout, after: current) }

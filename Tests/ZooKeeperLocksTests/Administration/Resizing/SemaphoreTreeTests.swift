@@ -64,9 +64,29 @@ import ZooKeeperTestKit
             try await change("/t", to: 3, from: 7, client)
             try await client.changePermits(of: "/t/a", to: 3)
             try await client.delete("/t/a")
-            // The semaphore uses the number that it has read for one second.
-            try await Task.sleep(for: .milliseconds(1_050))
             #expect(try await semaphore.withPermits { try await client.queue(of: $0.path).permits } == 3)
+        }
+    }
+
+    @Test func raisedSemaphoreEntersAnExistingPathWithoutReadingFirst() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            try await client.changePermits(of: "/t/a", to: 3)
+            let requests = Recorder<Request>()
+            interceptor.setRule { request in
+                if request.path?.string.hasPrefix("/t") == true { requests.append(request) }
+                return .forward
+            }
+            try await client.semaphore("/t/a", permits: 7, replacing: 3).withPermits { _ in }
+            #expect(requests.all.first?.entryCount == 1 && !requests.all.contains { $0.path?.name == "%permits" })
+        }
+    }
+
+    @Test func emptyPathFollowsTheChangeAboveIt() async throws {
+        try await MemoryEnsemble().with { client in
+            try await client.ensureExists("/t/a", mode: .persistent)
+            try await change("/t", to: 7, from: 3, client)
+            let semaphore = try client.semaphore("/t/a", permits: 7, replacing: 3)
+            #expect(try await semaphore.withPermits { try await client.queue(of: $0.path).permits } == 7)
         }
     }
 

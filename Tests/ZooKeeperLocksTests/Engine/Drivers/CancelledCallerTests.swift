@@ -9,19 +9,6 @@ import _ZooKeeperMutex
 @Suite(.lightweight) struct CancelledCallerTests {
     private let now = Uptime.now
 
-    @Test func historyAppliesOnlyToRecentCancellationsOfTheSameLock() {
-        var history = CancellationHistory()
-        for age in [2000, 2000, 60] { history.record(1, waitingSince: now - .milliseconds(age), at: now) }
-        #expect(
-            [nil, .seconds(2), .seconds(1)].map { history.firstTimeout(for: 1, timeout: $0, at: now) } == [
-                .seconds(1), .seconds(1), nil,
-            ])
-        #expect(history.firstTimeout(for: 2, timeout: nil, at: now) == nil)
-        #expect(history.firstTimeout(for: 1, timeout: nil, at: now + CancellationHistory.lifetime) == nil)
-        for lock in 0..<CancellationHistory.maximumCount { history.record(lock + 2, waitingSince: now, at: now) }
-        #expect(history.firstTimeout(for: 1, timeout: nil, at: now) == nil)
-    }
-
     @Test(arguments: [false, true]) func firstAttemptEndsOnlyInACrowd(isInCrowd: Bool) {
         var (deadline, time) = (WaitDeadline(firstAttempt: (.seconds(1), now)), now)
         while let more = deadline.extend(
@@ -38,38 +25,52 @@ import _ZooKeeperMutex
         let ensemble = InterceptedEnsemble()
         try await ensemble.with { other, _ in
             let lease = try await other.lock("/l").acquire()
-            for _ in 0..<waiters { Task { try await other.lock("/l").acquire().release() } }
-            try await waitForChildren(of: lease.path, other, count: waiters + 1)
+            var nodes: [NodePath] = []
+            for _ in 0..<waiters {
+                nodes.append(
+                    try await other.create("/l/_c_\(RandomUUID.next())-lock-", mode: .ephemeralSequential).path)
+            }
             try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version)) { client, _ in
                 try await body(
                     client.lock("/l", options: .init(fairness: takesTurns ? .perProcess(maxConsecutive: 2) : .strict))
-                ) { await lease.release() }
+                ) {
+                    for node in nodes { try? await other.delete(node) }
+                    await lease.release()
+                }
             }
             await lease.release()
         }
     }
 
-    @Test(
-        arguments: [(.v4, 4, true), (.v4, 3, false), (.v3, 4, false)] as [(ZooKeeperClient.BehaviorVersion, Int, Bool)],
-        [false, true])
-    func onlyACancellationInACrowdIsRemembered(
-        row: (version: ZooKeeperClient.BehaviorVersion, waiters: Int, isRemembered: Bool), takesTurns: Bool
-    ) async throws {
-        try await withQueue(of: row.waiters, row.version, takesTurns: takesTurns) { lock, _ in
-            let isQueued = Promise<Void>()
-            let call = Task { try await lock.acquire { _ in isQueued.resolve(()) } }
-            await isQueued.value()
-            // This response follows the handling of the listing.
-            _ = try await lock.client.exists(.root)
-            call.cancel()
-            _ = await call.result
-            #expect(lock.client.currentSession?.services.cancellations.withLock { !$0.isEmpty } == row.isRemembered)
+    /// The deadline is measured, so a stall can keep any one cancellation from counting.
+    @Test(arguments: [false, true]) func repeatedCancellationsBehindChangingHoldersStartAPrediction(takesTurns: Bool)
+        async throws
+    {
+        try await withQueue(of: 60, .v4, takesTurns: takesTurns) { lock, _ in
+            var count = 0
+            while count < 50, lock.client.currentSession?.services.cancellations.withLock({ $0.hasPredicted }) == false
+            {
+                let call = Task { try await lock.acquire() }
+                try await Task.sleep(for: .milliseconds(500))
+                call.cancel()
+                _ = await call.result
+                count += 1
+                try await lock.client.delete(#require(try await lock.client.queue(of: lock.path).holder).node)
+            }
+            #expect((3..<50).contains(count))
         }
     }
 
     @Test(arguments: [false, true]) func patientCallRejoinsAndGetsTheLock(takesTurns: Bool) async throws {
         try await withQueue(of: 4, .v4, takesTurns: takesTurns) { lock, release in
-            lock.queue.recordCancellation(waitingSince: .now - .seconds(6))
+            lock.client.currentSession?.services.cancellations.withLock { history in
+                let start = Uptime.now - .seconds(18)
+                for call in 0..<3 {
+                    history.record(
+                        .init(start: start + .seconds(6 * call), holder: call), for: lock.queue.pathHash,
+                        isCancelled: true, at: start + .seconds(6 * call + 6))
+                }
+            }
             let nodes = Recorder<NodePath>()
             let call = Task { try await lock.acquire { nodes.append($0.node) } }
             try await waitUntil { Set(nodes.all).count == 2 }

@@ -39,19 +39,37 @@ import ZooKeeperTestKit
     ) async throws {
         try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: inBody ? .v4 : .v3)) {
             client, _ in
-            func yieldsAnElement() async throws -> Bool {
-                for try await _ in try observed.sequence(on: client) { return true }
+            func yieldsAChange() async throws -> Bool {
+                var count = 0
+                for try await _ in try observed.sequence(on: client) {
+                    count += 1
+                    if count == 2 { return true }
+                    try await client.ensureExists("/e/_c_\(RandomUUID.next())-lock-0000000000", mode: .persistent)
+                }
                 return false
             }
             let continues = try await testGracefulShutdown { trigger in
                 trigger.triggerGracefulShutdown()
-                guard inBody else { return try await yieldsAnElement() }
+                guard inBody else { return try await yieldsAChange() }
                 return try await client.lock("/l").withLock { _ in
                     await client.shutDown()
-                    return try await yieldsAnElement()
+                    return try await yieldsAChange()
                 }
             }
             #expect(continues)
+        }
+    }
+
+    @Test(arguments: Observed.allCases) func sequenceThatStartsDuringAShutdownYieldsTheCurrentValue(observed: Observed)
+        async throws
+    {
+        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: .v4)) { client, _ in
+            try await testGracefulShutdown { trigger in
+                trigger.triggerGracefulShutdown()
+                var count = 0
+                for try await _ in try observed.sequence(on: client) { count += 1 }
+                #expect(count == 1)
+            }
         }
     }
 }

@@ -8,8 +8,7 @@ final class LocalTurn: LeaseHolder {
 
     let turn: Turn
     let contender: Contender
-    /// When the task began to wait, if it found the lock crowded.
-    let crowdedSince = Locked<Uptime?>(nil)
+    let crowdedWait: Locked<CancellationHistory.Wait?> = Locked(nil)
     private let start = Uptime.now
     private let turns: ProcessTurns
     private let holdState: Locked<HoldState<LeaseEvent>>
@@ -53,9 +52,7 @@ final class LocalTurn: LeaseHolder {
     }
 
     func release() async {
-        if Task.isCancelled, let start = crowdedSince.withLock({ $0 }) {
-            contender.lockQueue.recordCancellation(waitingSince: start)
-        }
+        if let wait = crowdedWait.withLock({ $0 }) { contender.lockQueue.recordEnd(of: wait) }
         // Only the last turn waits for the server. There is nothing to wait for if the turn passes to another task, or
         // if the process keeps the lock for a future turn.
         guard markReleased(), let departing = turns.endTurn(self) else { return }

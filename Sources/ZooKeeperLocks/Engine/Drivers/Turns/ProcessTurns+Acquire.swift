@@ -37,6 +37,7 @@ extension ProcessTurns {
         let isForHolder: Bool
         private let turns: ProcessTurns
         private let limit: AdmissionDemand.Timeout?
+        private let returnsGrant: Bool
         let start = Uptime.now
         let progress = Locked((deadline: WaitDeadline(), isCrowded: false))
 
@@ -46,7 +47,7 @@ extension ProcessTurns {
         ) {
             self.onPosition = onPosition
             (self.turns, self.maximumHold, isForHolder) = (turns, maximumHold, plan.isForHolder)
-            limit = plan.onlyIfAvailable ? nil : plan.limit
+            (limit, returnsGrant) = (plan.onlyIfAvailable ? nil : plan.limit, plan.collector != nil)
         }
 
         func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
@@ -67,7 +68,9 @@ extension ProcessTurns {
         func grant(_ turn: LocalTurn) {
             // Measure the hold from now rather than from when the task resumes, because that task may itself be stuck.
             if let maximumHold { turn.limitHold(to: maximumHold) }
-            if let session = turn.contender.session { turn.awaitCollection(in: session, callSince: start) }
+            if returnsGrant, let session = turn.contender.session {
+                turn.awaitCollection(in: session, callSince: start)
+            }
             finish(.granted(turn))
         }
     }
@@ -91,7 +94,8 @@ extension ProcessTurns {
         if let turn = takeTurn() {
             onPosition?(turn.contender.position(ahead: 0))
             if let limit = lockQueue.configuration.maximumHold { turn.limitHold(to: limit) }
-            let lease = Lease(of: turn, token: turn.turn.token, deadline: call.deadline, file: file, line: line)
+            if call.collector == .body, let session = turn.contender.session { turn.awaitCollection(in: session) }
+            let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
             observed?.ended(with: lease, isHandover: false)
             return lease
         }
@@ -116,12 +120,16 @@ extension ProcessTurns {
         do throws(LockError) {
             try plan.begin(call, in: lockQueue)
             let (wait, ahead) = try startWait(share, lockQueue, following: plan, isFirst: previous == nil, onPosition)
+            let holder =
+                state.withLock { $0.holder?.turn.token.hashValue }
+                ?? waitingContender?.driver.lastKnownPosition?.head.hashValue
             let outcome = await wait.outcome(endsWithService: plan.endsWithService)
             let (deadline, isCrowded) = wait.progress.withLock { $0 }
-            let crowdedSince =
-                previous.map { $0.end - $0.length }
-                ?? (isCrowded || outcome.contender?.ticket.crowdedSince != nil ? wait.start : nil)
-            if Task.isCancelled, let crowdedSince { lockQueue.recordCancellation(waitingSince: crowdedSince) }
+            let shared = outcome.contender?.ticket.crowdedWait
+            let crowdedWait: CancellationHistory.Wait? =
+                previous.map { .init(start: $0.end - $0.length) }
+                ?? (isCrowded || shared != nil ? .init(start: wait.start, holder: holder ?? shared?.holder) : nil)
+            if Task.isCancelled, let crowdedWait { lockQueue.recordEnd(of: crowdedWait) }
             if outcome.isTimeout, let first = deadline.firstAttempt, !call.hasExpired {
                 // The lock may have been granted after the last task had stopped waiting.
                 if let contender = outcome.contender, contender.exitInfo == nil { await contender.release() }
@@ -130,11 +138,11 @@ extension ProcessTurns {
             }
             switch outcome {
             case .granted(let turn):
-                guard turn.collect() else {
+                guard turn.receive(for: call.collector) else {
                     return try await self.wait(share, lockQueue, call.afterReturnedGrant, onPosition, file, line)
                 }
-                turn.crowdedSince.withLock { $0 = crowdedSince }
-                return Lease(of: turn, token: turn.turn.token, deadline: call.deadline, file: file, line: line)
+                turn.crowdedWait.withLock { $0 = crowdedWait }
+                return Lease(of: turn, token: turn.turn.token, file: file, line: line)
             case .left(.timedOut, _) where plan.onlyIfAvailable: throw noResponseError()
             case .left(.timedOut, let left):
                 throw await timeoutError(behind: left, after: .init(behind: ahead), plan.limit)

@@ -170,9 +170,9 @@ final class ProcessTurns: Sendable {
                 state.withLock { _ = $0.contenders.removeValue(forKey: node) }
                 waiter.finish(.contenderExited(waiter.interruption ?? .cancelled, contender))
             }
-        case .waitFinished(.exited(let departed)):
+        case .waitFinished(.exited):
             let contender = step { state in
-                state.machine.entryFailed(node, isTaken: departed.reason == .unavailable)
+                state.machine.entryFailed(node)
                 return state.contenders[node]
             }
             let waiter = state.withLock { state in

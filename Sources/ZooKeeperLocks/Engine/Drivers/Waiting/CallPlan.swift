@@ -4,12 +4,17 @@ import ZooKeeper
 ///
 /// A step in a queue adds a ``WaitPlan``. Other steps use the methods in `CallPlan+Requests.swift`.
 struct CallPlan: Sendable {
+    /// What must receive a grant in time, or else the client returns it; see `HeldResource+Collection.swift`.
+    enum Collector { case caller, body }
+
     /// The time for the whole call; `nil` for no limit, and zero if the call does not wait for other contenders.
     let timeout: Duration?
     /// Whether the call counts as waiting between its steps too; see ``takePlace(at:on:metrics:operation:)``.
     private(set) var hasPlace = false
     /// Whether the call's wait is its first step, which then need not read the clock again.
     private var waitsFirst = false
+    /// `nil` once the call has returned a grant.
+    var collector: Collector? = .caller
     let deadline: Uptime?
 
     static var unlimited: CallPlan { CallPlan(within: nil) }
@@ -31,12 +36,28 @@ struct CallPlan: Sendable {
     }
 
     /// The plan for a call that waits again after its grant was returned. After its timeout, it only tries.
-    var afterReturnedGrant: CallPlan { (hasExpired ? CallPlan(within: .zero) : self).withPlace }
+    var afterReturnedGrant: CallPlan {
+        var plan = (hasExpired ? asTry : self).withPlace
+        plan.collector = nil
+        return plan
+    }
+
+    var asTry: CallPlan {
+        var plan = CallPlan(within: .zero)
+        plan.collector = collector
+        return plan
+    }
+
+    var collectedByBody: CallPlan {
+        var plan = self
+        if collector != nil { plan.collector = .body }
+        return plan
+    }
 
     var waits: Bool { timeout != .zero }
     var hasExpired: Bool { deadline.map { $0 <= .now } ?? false }
 
-    /// Returns the timeout for a step that starts now. It is zero if only a last try remains.
+    /// Returns the timeout for a step that starts now. If too little time is left, it is zero, so the step only tries.
     func remainder(on client: ZooKeeperClient) -> Duration? {
         guard !waitsFirst, let timeout, timeout > .zero, let left = deadline.map({ $0 - .now }),
             timeout.bounded - left > .milliseconds(1)

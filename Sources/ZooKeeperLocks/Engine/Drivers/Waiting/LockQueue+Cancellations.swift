@@ -3,12 +3,14 @@ import _ZooKeeperMutex
 
 /// Applies the session's ``CancellationHistory`` to the calls of one queue, or of a multi-lock's `queues`.
 extension LockQueue {
-    /// Records that a call was cancelled, in a crowded queue or in the body that followed.
-    @inline(never) func recordCancellation(in queues: LockTicket.Queues? = nil, waitingSince start: Uptime) {
-        guard client.behavior.anticipatesCancellations, !configuration.isLongRunning else { return }
+    /// Records that the current task's call was served or, in its queue or its body, cancelled.
+    @inline(never) func recordEnd(of wait: CancellationHistory.Wait, in queues: LockTicket.Queues? = nil) {
+        guard client.behavior.anticipatesCancellations, !configuration.isLongRunning, !configuration.sharesResult else {
+            return
+        }
         let (locks, now) = (queues?.paths.map(\.hashValue) ?? [pathHash], Uptime.now)
         client.currentSession?.services.cancellations.withLock {
-            for lock in locks { $0.record(lock, waitingSince: start, at: now) }
+            for lock in locks { $0.record(wait, for: lock, isCancelled: Task.isCancelled, at: now) }
         }
     }
 
@@ -17,7 +19,7 @@ extension LockQueue {
         -> AdmissionDemand.Timeout?
     {
         services.cancellations.withLock { history in
-            guard !history.isEmpty, timeout != .zero else { return nil }
+            guard history.hasPredicted, timeout != .zero else { return nil }
             let now = Uptime.now
             let length =
                 if let queues {

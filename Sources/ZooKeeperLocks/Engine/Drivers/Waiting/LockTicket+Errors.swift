@@ -27,7 +27,7 @@ extension LockTicket {
             return Timeout(path: path, delay: delay).noResponseError(of: client)
         case .timedOut:
             // A second attempt may have had too little time to see the crowd that ended the first.
-            let delay = delay ?? crowdedSince.map { _ in .contenders(1) }
+            let delay = delay ?? crowdedWait.map { _ in .contenders(1) }
             return Timeout(
                 path: path, ahead: ahead, wasBlocked: wasBlocked, delay: delay, limit: limit ?? plan.limit
             )

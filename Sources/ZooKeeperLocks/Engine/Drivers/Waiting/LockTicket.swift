@@ -37,8 +37,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         /// Set until the call first requests admission, unless that is already its second attempt.
         var mayMakeTwoAttempts: Bool
         var deadline = WaitDeadline()
-        /// When the call began to wait, if it has found its queue crowded.
-        var crowdedSince: Uptime?
+        @Boxed var crowdedWait: CancellationHistory.Wait? = nil
         var isEnded = false
     }
 
@@ -61,7 +60,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         state = Locked(
             State(
                 depth: plan.caller.depth, mayMakeTwoAttempts: previous == nil,
-                crowdedSince: previous.map { $0.end - $0.length }))
+                crowdedWait: previous.map { .init(start: $0.end - $0.length) }))
         (self.lockQueue, self.queues, self.observed) = (lockQueue, queues, observed)
         self.plan = consume plan
         self.onPosition = onPosition
@@ -69,7 +68,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
 
     var client: ZooKeeperClient { lockQueue.client }
     var reservation: Reservation? { state.withLock { $0.reservation } }
-    var crowdedSince: Uptime? { state.withLock { $0.crowdedSince } }
+    var crowdedWait: CancellationHistory.Wait? { state.withLock { $0.crowdedWait } }
     var firstAttempt: AdmissionDemand.Timeout? {
         hasFirstAttempt.load(ordering: .acquiring) ? state.withLock { $0.deadline.firstAttempt } : nil
     }
@@ -194,10 +193,12 @@ final class LockTicket: CallWait, AdmissionWaiter {
     }
 
     /// Called with the number of contenders ahead, whenever a listing shows that the call must wait.
-    func recordWait(behind ahead: Int) {
+    func recordWait(behind ahead: Int, head: ContenderName) {
         let isCrowded = Overtime.isCrowded(ahead: ahead, policy: lockQueue.policy)
         let reservation = state.withLock { state in
-            if isCrowded, state.crowdedSince == nil { state.crowdedSince = state.reservation?.arrival }
+            if isCrowded, state.crowdedWait == nil {
+                state.crowdedWait = state.reservation.map { .init(start: $0.arrival, holder: head.string.hashValue) }
+            }
             return state.reservation
         }
         reservation?.advance(to: .waiting)
@@ -222,7 +223,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         guard let driver = state.withLock({ $0.contender })?.driver else {
             return if case .contenders = reservation?.delay { true } else { false }
         }
-        return crowdedSince != nil && !driver.isNextInLine
+        return crowdedWait != nil && !driver.isNextInLine
             && Overtime.waiters(among: driver.contendersAhead, policy: lockQueue.policy) > 0
     }
 
@@ -250,13 +251,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
             return contender.abandonWait(reason == .timedOut && firstAttempt != nil ? .cancelled : reason)
         }
         guard !wasEnded else { return }
-        let reservation = state.withLock { $0.reservation.take() }
-        let delay = reservation?.expire()
-        if reason == .cancelled, case .contenders(let count) = delay,
-            Overtime.isCrowded(ahead: count, policy: lockQueue.policy)
-        {
-            state.withLock { $0.crowdedSince = $0.crowdedSince ?? reservation?.arrival }
-        }
+        let delay = state.withLock { $0.reservation.take() }?.expire()
         end()
         finish(.neverEntered(reason, delay))
     }

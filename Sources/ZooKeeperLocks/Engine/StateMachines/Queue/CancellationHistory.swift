@@ -1,36 +1,67 @@
 import ZooKeeper
 
-/// Predicts when the callers of a crowded queue will be cancelled. It is a pure value, with no clock or I/O.
+/// Predicts when the callers of an overloaded queue will be cancelled. It is a pure value, with no clock or I/O.
 ///
 /// If deadlines cancel calls that arrive faster than the lock can be granted, FIFO order gives every grant to a call that
-/// is about to be cancelled. After such a cancellation, the session's calls therefore wait in two attempts. The first has
-/// half of the cancelled call's time as its timeout, so admission and ``Overtime`` treat it like any other call that
-/// expires, and a grant leaves time for the body. The second starts at the back of the queue, and keeps its position.
+/// is about to be cancelled. During a prediction, the session's calls therefore wait in two attempts. The first has half of
+/// the deadline as its timeout, so a grant leaves time for the body. The second starts at the back of the queue.
+///
+/// A prediction needs three cancellations after similar times, with no call served in between, which excludes hang-ups. Two
+/// of those calls must have begun after the first cancellation and found different holders, which excludes one slow holder.
+/// Calls that began during a prediction are never evidence for another.
 struct CancellationHistory: Sendable {
+    /// A call that has found its queue crowded.
+    struct Wait: Sendable {
+        var start: Uptime
+        /// A hash of the holder that it found.
+        var holder: Int?
+    }
+
+    private struct Evidence {
+        /// How long callers wait before they are cancelled, or a lower bound until one has been.
+        var deadline: Duration
+        var expiry: Uptime
+        var firstCancellation: Uptime?
+        var holder: Int?
+        var predictionEnd: Uptime?
+    }
+
     static let maximumCount: Int = 1024
-    /// How long a cancellation affects new calls.
-    static let lifetime: Duration = .seconds(30)
+    /// The most deadlines that a prediction lasts, and the number after which evidence is forgotten if no call waits that long.
+    static let lifetime: (prediction: Int, evidence: Int) = (8, 3)
 
-    /// How long the latest cancelled calls had taken. Their median ignores a caller that hangs up early.
-    private var latest: [Int: (ages: [Duration], expiry: Uptime)] = [:]
+    private var locks: [Int: Evidence] = [:]
+    private(set) var hasPredicted: Bool = false
 
-    var isEmpty: Bool { latest.isEmpty }
-
-    /// - Parameters:
-    ///   - lock: The hash of the queue's path.
-    ///   - start: When the cancelled call began to wait.
-    mutating func record(_ lock: Int, waitingSince start: Uptime, at now: Uptime) {
+    /// Records the end of a call, including its body. `lock` is the hash of the queue's path.
+    mutating func record(_ wait: Wait, for lock: Int, isCancelled: Bool, at now: Uptime) {
+        let age = now - wait.start
+        let fresh = Evidence(deadline: age, expiry: now + age * Self.lifetime.evidence)
+        var evidence = locks[lock].flatMap { now < $0.expiry && age * 3 < $0.deadline * 4 ? $0 : nil } ?? fresh
+        let wasPredicted = evidence.predictionEnd.map { wait.start < $0 } == true
+        let hasReachedDeadline = age * 4 > evidence.deadline * 3
+        if hasReachedDeadline { evidence.expiry = fresh.expiry }
+        if !wasPredicted, !isCancelled {
+            (evidence.firstCancellation, evidence.holder) = (nil, nil)
+        } else if !wasPredicted, hasReachedDeadline {
+            let first = evidence.firstCancellation ?? now
+            evidence.firstCancellation = first
+            if first <= wait.start, let new = wait.holder, let old = exchange(&evidence.holder, with: new), old != new {
+                (evidence.deadline, evidence.holder, hasPredicted) = (age, nil, true)
+                evidence.predictionEnd = now + age * Self.lifetime.prediction
+            }
+        }
         // A busy lock is soon recorded again.
-        if latest.count == Self.maximumCount, latest[lock] == nil { latest = [:] }
-        let earlier = latest[lock].flatMap { now < $0.expiry ? $0.ages.suffix(4) : nil } ?? []
-        latest[lock] = (earlier + [now - start], now + Self.lifetime)
+        if locks.count == Self.maximumCount, locks[lock] == nil { locks = [:] }
+        locks[lock] = evidence
     }
 
     /// Returns the timeout of a call's first attempt, or `nil` if it needs only one.
     func firstTimeout(for lock: Int, timeout: Duration?, at now: Uptime) -> Duration? {
-        guard let (ages, expiry) = latest[lock], now < expiry else { return nil }
-        let age = ages.sorted()[ages.count / 2]
-        return timeout ?? age >= age * 3 / 4 ? age / 2 : nil
+        guard let evidence = locks[lock], let end = evidence.predictionEnd, now < min(end, evidence.expiry) else {
+            return nil
+        }
+        return timeout ?? evidence.deadline >= evidence.deadline * 3 / 4 ? evidence.deadline / 2 : nil
     }
 
     /// Returns the pause before the second attempt. It keeps most calls from reaching the front just as they are cancelled,

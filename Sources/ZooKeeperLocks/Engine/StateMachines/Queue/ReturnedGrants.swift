@@ -11,8 +11,8 @@ struct ReturnedGrants: Sendable {
     private var lastTimeout: Uptime?
 
     /// Returns the time for a call that began at `start`, or `nil` if it has the whole session timeout.
-    func shortLimit(forCallSince start: Uptime?, sessionTimeout: Duration) -> Duration? {
-        guard unnoticedCount > 0, let start, let lastTimeout, start <= lastTimeout else { return nil }
+    func shortLimit(forCallSince start: @autoclosure () -> Uptime?, sessionTimeout: Duration) -> Duration? {
+        guard unnoticedCount > 0, let start = start(), let lastTimeout, start <= lastTimeout else { return nil }
         return max(sessionTimeout / (16 << min(unnoticedCount, 20)), .milliseconds(2))
     }
 

@@ -119,12 +119,11 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         advance()
     }
 
-    /// Handles a queue entry that will not be granted. `isTaken` is true if another contender holds the lock and the
-    /// entry was not allowed to wait.
-    mutating func entryFailed(_ entry: Int, isTaken: Bool) {
+    /// Handles a queue entry that will not be granted. The failure of a try does not apply to tasks that can wait.
+    mutating func entryFailed(_ entry: Int) {
         guard case .entering(entry, let tryTicket) = node else { return }
         node = .none
-        guard isTaken, let tryTicket else { return actions.append(.fail(waiters.removeAll(), node: entry)) }
+        guard let tryTicket else { return actions.append(.fail(waiters.removeAll(), node: entry)) }
         if let (waiter, _) = waiters.remove(tryTicket) { actions.append(.fail([waiter], node: entry)) }
         if !waiters.isEmpty { enterQueue(tryTicket: nil) }
     }

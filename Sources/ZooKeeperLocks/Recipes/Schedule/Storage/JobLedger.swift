@@ -76,6 +76,7 @@ package struct JobLedger: Sendable {
         store.add(&new.history, replacing: old.history, to: &transaction)
         store.add(&new.record, replacing: old.record, to: &transaction)
         store.add(&new.control, replacing: old.control, to: &transaction)
+        try lease.beginWork()
         let isWritten = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
             try await commit(transaction, writing: new.history, holding: lease)
         }

@@ -139,7 +139,7 @@ import ZooKeeper
         // The entry was granted despite the withdrawal.
         machine.granted(1, czxid: 100, hasWaited: false)
         #expect(machine.actionLog == ["give back 1"])
-        machine.entryFailed(1, isTaken: false)
+        machine.entryFailed(1)
         #expect(machine.actionLog == [])
     }
 
@@ -148,9 +148,9 @@ import ZooKeeper
         #expect(machine.request("a", mayWait: false) == .waits(ticket: 0, ahead: 0))
         #expect(machine.actionLog == ["try 1"])
         _ = machine.request("b")
-        machine.entryFailed(1, isTaken: true)
+        machine.entryFailed(1)
         #expect(machine.actionLog == ["fail a", "enter 2"])
-        machine.entryFailed(2, isTaken: false)
+        machine.entryFailed(2)
         #expect(machine.actionLog == ["fail b"])
     }
 
@@ -171,7 +171,7 @@ import ZooKeeper
         #expect(machine.actionLog == ["refuse b", "enter 2", "give back 1"])
         lost.lost(1, .sessionExpired)
         #expect(lost.actionLog == ["give back 1", "try 2"])
-        lost.entryFailed(2, isTaken: true)
+        lost.entryFailed(2)
         #expect(lost.actionLog == ["fail b", "enter 3"])
         #expect(left.leave(1, at: .zero).ahead == 0)
         left.lost(1, .sessionExpired)

@@ -1,0 +1,49 @@
+import ZooKeeper
+
+/// What a recipe has acquired for a body. Running the body releases it.
+protocol BodyGrant: Sendable {
+    associatedtype Resource
+    func run<R>(_ body: (Resource) async throws -> sending R, isolation: isolated (any Actor)?) async throws
+        -> sending R
+}
+
+/// Reports that no work has begun, because its grant was returned first. This error never reaches the application.
+struct ReturnedGrant: Error {}
+private struct Unavailable: Error {}
+
+extension ZooKeeperClient {
+    /// Acquires a lock and runs `body` under it. If the first grant is returned, waits for another, which it keeps.
+    ///
+    /// It is inlined, because each waiting call would keep its async frame.
+    @inline(__always) func run<Grant: BodyGrant, R>(
+        _ body: (Grant.Resource) async throws -> sending R, _ plan: CallPlan, isolation: isolated (any Actor)?,
+        acquire: (CallPlan) async throws -> Grant
+    ) async throws -> sending R {
+        var plan = plan.collectedByBody
+        while true {
+            let grant: Grant
+            do { grant = try await acquire(plan) } catch { throw behavior.untyped(error) }
+            do { return try await grant.run(body, isolation: isolation) } catch {
+                // A cast that fails costs much more than this comparison.
+                guard type(of: error) == ReturnedGrant.self else { throw error }
+                plan = plan.afterReturnedGrant
+            }
+        }
+    }
+
+    /// Does the same, but returns `nil` if the wait times out.
+    func runIfAvailable<Grant: BodyGrant, R>(
+        _ body: (Grant.Resource) async throws -> sending R, _ timeout: Duration, isolation: isolated (any Actor)?,
+        acquire: (CallPlan) async throws(LockError) -> Grant
+    ) async throws -> sending R? {
+        do {
+            return try await run(body, CallPlan(timeout, on: self), isolation: isolation) { plan in
+                let grant = try await unlessTimedOut { () async throws(LockError) in try await acquire(plan) }
+                guard let grant else { throw Unavailable() }
+                return grant
+            }
+        } catch is Unavailable {
+            return nil
+        }
+    }
+}
