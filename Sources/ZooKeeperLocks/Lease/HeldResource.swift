@@ -119,6 +119,7 @@ extension HeldResource {
     ) {
         // In this case ``forceRelease(after:)`` cleans up instead, after the holder's grace period.
         guard reason != .heldTooLong else { return }
+        withHoldState { if $0.bodyStage == .notStarted { $0.finalValidity = $0.finalValidity ?? Uptime(validUntil) } }
         schedule(at: max(validUntil, .now + Self.stopGracePeriod)) { holder in
             if holder.withHoldState({ $0.bodyStage }) == .notStarted { remove(holder) }
         }

@@ -16,6 +16,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     private(set) var isReleased = false
     var bodyStage = BodyStage.notStarted
     var collection = GrantCollection.collected
+    /// Set if the resource was lost without a body, and so is deleted even if the session recovers.
+    var finalValidity: Uptime?
     /// When the call last sent a request under this grant.
     var lastRequest: Uptime?
     /// When the holder last reported progress.

@@ -96,7 +96,9 @@ public final class Lease: Sendable {
     /// The ensemble keeps the session alive at least until this instant. It is calculated from the time when a quorum
     /// write was *sent*. Reads and pings never extend it, because a partitioned follower continues to respond to them
     /// long after the lock has been granted to another client.
-    public var validUntil: ContinuousClock.Instant { contender.validUntil }
+    public var validUntil: ContinuousClock.Instant {
+        holder.withHoldState(\.finalValidity)?.instant ?? contender.validUntil
+    }
 
     /// Whether the lease is held right now.
     public var isHeld: Bool {

@@ -168,4 +168,21 @@ import _ZooKeeperMutex
             _ = await (instance.result, stubborn.result)
         }
     }
+
+    /// The client deletes the znodes at the time that was valid at the loss.
+    @Test func lostLeaseWithoutABodyIsNotExtendedWithItsSession() async throws {
+        try await InterceptedEnsemble(tick: 2000).with { client, _ in
+            let (lease, other) = try await (client.lock("/a").acquire(), client.lock("/b").acquire())
+            let batch = try await client.batchClaim("/c").claim(["a"], upTo: 1)
+            lease.holder.endEarly(.leaseExpired)
+            batch.endEarly(.leaseExpired)
+            let end = other.validUntil
+            try await waitUntil {
+                try await other.proveHeld()
+                return other.validUntil > end
+            }
+            #expect(lease.validUntil <= end && batch.validUntil <= end)
+            await other.release()
+        }
+    }
 }

@@ -102,7 +102,9 @@ public final class ClaimedBatch: Sendable {
 
     /// The instant until which the batch is guaranteed to be held. It advances while the client is connected. See
     /// ``Lease/validUntil``.
-    public var validUntil: ContinuousClock.Instant { session.leaseValidity.validUntil?.instant ?? claimedAt }
+    public var validUntil: ContinuousClock.Instant {
+        (withHoldState(\.finalValidity) ?? session.leaseValidity.validUntil)?.instant ?? claimedAt
+    }
 
     /// The items that have not been released or reported as lost.
     public var remaining: [ClaimedItem] {
