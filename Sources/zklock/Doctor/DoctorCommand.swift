@@ -186,8 +186,8 @@ struct DoctorCommand: AsyncParsableCommand {
         }
         if !hidingServers.isEmpty {
             findings.warning(
-                "after a restart, \(hidingServers.joined(separator: ", ")) may overlook a holder whose lock path was just recreated",
-                "use version 0.9.0 or later in all clients, which makes this rare, and check fencing tokens; "
+                "\(hidingServers.joined(separator: ", ")): after a restart or rejoin, a server bug can hide the holder of a recreated path",
+                "use swift-zookeeper-locks 0.9.0 or later in all clients, which makes this rare, and check fencing tokens; "
                     + "see \"Server versions\" in the manual")
         }
         let check = TimeoutCheck(servers: timings)

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 extension Work {
     /// The number of keys that each worker keeps reusing.
-    static let reusedKeyCount: Int = 64
+    static let reusedKeyCount: Int = 24
 
     /// Recreates the path of one of the worker's keys, and often holds it for long enough to span a server's restart.
     func reuseKey(_ index: Int, _ random: inout SeededGenerator) async throws {
