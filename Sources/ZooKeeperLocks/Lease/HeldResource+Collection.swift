@@ -7,17 +7,10 @@ enum GrantCollection: Sendable {
     case collected
     case awaited(Session, DeferredWork.ID)
     case awaitedPrecisely(TimerThread.ID)
-    /// The grant was released, because no task ran in time.
-    case returned(Session)
-    /// A task has since found that out.
-    case returnNoticed
+    /// The grant was released, because no task ran in time. The session is `nil` once a task has noticed that.
+    case returned(Session?)
 
-    var isReturned: Bool {
-        switch self {
-        case .returned, .returnNoticed: true
-        case .collected, .awaited, .awaitedPrecisely: false
-        }
-    }
+    var isReturned: Bool { if case .returned = self { true } else { false } }
 }
 
 /// The client's threads keep a session alive even if all tasks hang. A grant that does not reach the application is
@@ -49,14 +42,13 @@ extension HeldResource {
 
     /// Returns `false` if the grant has been returned, in which case the call must wait again.
     func collect() -> Bool {
-        switch withHoldState({ exchange(&$0.collection, with: $0.collection.isReturned ? .returnNoticed : .collected) })
+        switch withHoldState({ exchange(&$0.collection, with: $0.collection.isReturned ? .returned(nil) : .collected) })
         {
         case .collected: break
-        case .returnNoticed: return false
         case .awaited(let session, let id): session.services.deferredWork.cancel(id)
         case .awaitedPrecisely(let timer): TimerThread.shared.cancel(timer)
         case .returned(let session):
-            session.services.returnedGrants.withLock { $0.recordResumption() }
+            session?.services.returnedGrants.withLock { $0.recordResumption() }
             // The timer may not have done this yet.
             releaseUncollected()
             return false

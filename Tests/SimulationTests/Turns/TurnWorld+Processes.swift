@@ -111,7 +111,7 @@ extension TurnWorld {
         case .lose(let reason):
             processes[number].machine.lost(node, reason)
             perform(number)
-        case .reportExit(let departure, _):
+        case .reportExit:
             processes[number].machine.entryFailed(node)
             settled(number, node)
         case .yield(let own):

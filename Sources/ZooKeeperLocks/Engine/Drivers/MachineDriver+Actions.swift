@@ -29,7 +29,7 @@ extension MachineDriver {
             QueuePosition(
                 node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
                 ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) }))
-        if view.grantCondition != .now { ticket.recordWait(behind: view.ahead, head: view.head) }
+        if view.grantCondition != .now { ticket.recordWait(of: own.name, view) }
     }
 
     func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {

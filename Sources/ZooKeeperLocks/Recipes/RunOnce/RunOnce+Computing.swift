@@ -73,7 +73,9 @@ extension RunOnce {
                 }
                 throw error
             }
-            if Task.isCancelled || !lease.isHeld, !client.behavior.acceptsCancelledResult(at: path) {
+            if Task.isCancelled || !lease.isHeld,
+                options.cancelsWithCaller || !client.behavior.acceptsCancelledResult(at: path)
+            {
                 try lease.checkHeld()
                 throw LockError.cancelled(path)
             }

@@ -47,7 +47,7 @@ public struct RunOnce: Sendable {
         /// The name under which the recipe appears in metrics. See ``DistributedLock/Options/metricsName``.
         public var metricsName: String?
 
-        /// Whether cancelling the caller also cancels a computation that has started, as it always does before `.v4`.
+        /// Whether cancelling the caller also cancels a computation that has started, and discards its result.
         ///
         /// Set this if the caller feeds the computation, as with an upload. Otherwise a cancellation can truncate the input,
         /// and the partial result is stored.

@@ -46,7 +46,7 @@ import _ZooKeeperMutex
     @Test(arguments: [false, true]) func repeatedCancellationsBehindChangingHoldersStartAPrediction(takesTurns: Bool)
         async throws
     {
-        try await withQueue(of: 60, .v4, takesTurns: takesTurns) { lock, _ in
+        try await withQueue(of: 4, .v4, takesTurns: takesTurns) { lock, _ in
             var count = 0
             while count < 50, lock.client.currentSession?.services.cancellations.withLock({ $0.hasPredicted }) == false
             {
@@ -55,7 +55,11 @@ import _ZooKeeperMutex
                 call.cancel()
                 _ = await call.result
                 count += 1
-                try await lock.client.delete(#require(try await lock.client.queue(of: lock.path).holder).node)
+                let previous = try await lock.client.queue(of: lock.path).entries
+                for _ in 0..<5 {
+                    try await lock.client.create("/l/_c_\(RandomUUID.next())-lock-", mode: .ephemeralSequential)
+                }
+                for entry in previous { try? await lock.client.delete(entry.node) }
             }
             #expect((3..<50).contains(count))
         }
@@ -67,7 +71,7 @@ import _ZooKeeperMutex
                 let start = Uptime.now - .seconds(18)
                 for call in 0..<3 {
                     history.record(
-                        .init(start: start + .seconds(6 * call), holder: call), for: lock.queue.pathHash,
+                        .init(start: start + .seconds(6 * call), holders: [call]), for: lock.queue.pathHash,
                         isCancelled: true, at: start + .seconds(6 * call + 6))
                 }
             }

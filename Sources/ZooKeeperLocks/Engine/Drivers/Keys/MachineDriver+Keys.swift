@@ -40,7 +40,7 @@ extension MachineDriver {
     /// delete a path in between. If a path is missing nevertheless, the machine creates it again and reports any error.
     /// That is also how the session first tries an ACL that it does not know to be usable.
     func createPathsAhead(_ entry: Entry) {
-        guard entry.session.isKnownUsable(configuration.acl) else { return }
+        guard entry.session.isKnownUsable(configuration.acl), configuration.readInitialData == nil else { return }
         for path in paths {
             let request = Request.create(path, data: lockQueue.parentData, mode: .container, acl: configuration.acl)
             entry.session.submit(request, deadline: deadline, owner: entry) { _ in }

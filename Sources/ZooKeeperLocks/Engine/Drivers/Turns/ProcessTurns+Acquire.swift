@@ -128,7 +128,8 @@ extension ProcessTurns {
             let shared = outcome.contender?.ticket.crowdedWait
             let crowdedWait: CancellationHistory.Wait? =
                 previous.map { .init(start: $0.end - $0.length) }
-                ?? (isCrowded || shared != nil ? .init(start: wait.start, holder: holder ?? shared?.holder) : nil)
+                ?? (isCrowded || shared != nil
+                    ? .init(start: wait.start, holders: holder.map { [$0] } ?? shared?.holders ?? []) : nil)
             if Task.isCancelled, let crowdedWait { lockQueue.recordEnd(of: crowdedWait) }
             if outcome.isTimeout, let first = deadline.firstAttempt, !call.hasExpired {
                 // The lock may have been granted after the last task had stopped waiting.
@@ -139,7 +140,8 @@ extension ProcessTurns {
             switch outcome {
             case .granted(let turn):
                 guard turn.receive(for: call.collector) else {
-                    return try await self.wait(share, lockQueue, call.afterReturnedGrant, onPosition, file, line)
+                    return try await self.wait(
+                        share, lockQueue, call.withPlace.afterReturnedGrant, onPosition, file, line)
                 }
                 turn.crowdedWait.withLock { $0 = crowdedWait }
                 return Lease(of: turn, token: turn.turn.token, file: file, line: line)

@@ -37,8 +37,8 @@ struct CallPlan: Sendable {
 
     /// The plan for a call that waits again after its grant was returned. After its timeout, it only tries.
     var afterReturnedGrant: CallPlan {
-        var plan = (hasExpired ? asTry : self).withPlace
-        plan.collector = nil
+        var plan = hasExpired ? asTry : self
+        (plan.collector, plan.hasPlace, plan.waitsFirst) = (nil, hasPlace, false)
         return plan
     }
 

@@ -20,14 +20,10 @@ extension LockQueue {
     {
         services.cancellations.withLock { history in
             guard history.hasPredicted, timeout != .zero else { return nil }
-            let now = Uptime.now
-            let length =
-                if let queues {
-                    queues.paths.compactMap { history.firstTimeout(for: $0.hashValue, timeout: timeout, at: now) }.max()
-                } else {
-                    history.firstTimeout(for: pathHash, timeout: timeout, at: now)
-                }
-            return length.map { ($0, now + $0) }
+            let (locks, now) = (queues?.paths.map(\.hashValue) ?? [pathHash], Uptime.now)
+            return locks.compactMap { history.firstTimeout(for: $0, timeout: timeout, at: now) }.max().map {
+                ($0, now + $0)
+            }
         }
     }
 

@@ -192,12 +192,16 @@ final class LockTicket: CallWait, AdmissionWaiter {
         }
     }
 
-    /// Called with the number of contenders ahead, whenever a listing shows that the call must wait.
-    func recordWait(behind ahead: Int, head: ContenderName) {
-        let isCrowded = Overtime.isCrowded(ahead: ahead, policy: lockQueue.policy)
+    /// Called whenever a listing shows that the znode `name` must wait.
+    func recordWait(of name: String, _ view: QueueView) {
+        let isCrowded = Overtime.isCrowded(ahead: view.ahead, policy: lockQueue.policy)
         let reservation = state.withLock { state in
-            if isCrowded, state.crowdedWait == nil {
-                state.crowdedWait = state.reservation.map { .init(start: $0.arrival, holder: head.string.hashValue) }
+            if isCrowded, state.crowdedWait == nil, let start = state.reservation?.arrival {
+                let own = queues == nil ? SequenceNumber(ofName: name) : nil
+                state.crowdedWait = .init(start: start, numbers: own.map { (view.head.sequence.rawValue, $0.rawValue) })
+            }
+            if let wait = state.crowdedWait, wait.holders.count < queues?.paths.count ?? 1 {
+                state.crowdedWait?.holders.append(view.head.string.hashValue)
             }
             return state.reservation
         }

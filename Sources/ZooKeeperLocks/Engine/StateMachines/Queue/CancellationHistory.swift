@@ -6,24 +6,35 @@ import ZooKeeper
 /// is about to be cancelled. During a prediction, the session's calls therefore wait in two attempts. The first has half of
 /// the deadline as its timeout, so a grant leaves time for the body. The second starts at the back of the queue.
 ///
-/// A prediction needs three cancellations after similar times, with no call served in between, which excludes hang-ups. Two
-/// of those calls must have begun after the first cancellation and found different holders, which excludes one slow holder.
-/// Calls that began during a prediction are never evidence for another.
+/// A prediction needs three cancellations after similar times, with no call served in between. Two of those calls must have
+/// begun after the first cancellation, and found that the queue had passed its position, which excludes hang-ups. They must
+/// have found different holders, which excludes one slow holder. Calls that began during a prediction are no evidence.
 struct CancellationHistory: Sendable {
     /// A call that has found its queue crowded.
     struct Wait: Sendable {
         var start: Uptime
-        /// A hash of the holder that it found.
-        var holder: Int?
+        /// A hash of the first contender in each of its queues.
+        var holders: [Int] = []
+        /// The sequence numbers of that contender and of the call, if it has one znode.
+        var numbers: (holder: Int32, own: Int32)?
     }
 
     private struct Evidence {
         /// How long callers wait before they are cancelled, or a lower bound until one has been.
         var deadline: Duration
         var expiry: Uptime
-        var firstCancellation: Uptime?
-        var holder: Int?
+        var first: (cancellation: Uptime, number: Int32)?
+        var holders: [Int] = []
         var predictionEnd: Uptime?
+
+        mutating func isCompleted(by wait: Wait, at now: Uptime) -> Bool {
+            first = first ?? (now, wait.numbers?.own ?? .min)
+            guard let first, first.cancellation <= wait.start, first.number <= wait.numbers?.holder ?? .max else {
+                return false
+            }
+            if holders.isEmpty { holders = wait.holders }
+            return !wait.holders.isEmpty && Set(holders).isDisjoint(with: wait.holders)
+        }
     }
 
     static let maximumCount: Int = 1024
@@ -36,20 +47,16 @@ struct CancellationHistory: Sendable {
     /// Records the end of a call, including its body. `lock` is the hash of the queue's path.
     mutating func record(_ wait: Wait, for lock: Int, isCancelled: Bool, at now: Uptime) {
         let age = now - wait.start
-        let fresh = Evidence(deadline: age, expiry: now + age * Self.lifetime.evidence)
+        let end = locks[lock]?.predictionEnd.map { min($0, now) }
+        let fresh = Evidence(deadline: age, expiry: now + age * Self.lifetime.evidence, predictionEnd: end)
         var evidence = locks[lock].flatMap { now < $0.expiry && age * 3 < $0.deadline * 4 ? $0 : nil } ?? fresh
-        let wasPredicted = evidence.predictionEnd.map { wait.start < $0 } == true
         let hasReachedDeadline = age * 4 > evidence.deadline * 3
         if hasReachedDeadline { evidence.expiry = fresh.expiry }
-        if !wasPredicted, !isCancelled {
-            (evidence.firstCancellation, evidence.holder) = (nil, nil)
-        } else if !wasPredicted, hasReachedDeadline {
-            let first = evidence.firstCancellation ?? now
-            evidence.firstCancellation = first
-            if first <= wait.start, let new = wait.holder, let old = exchange(&evidence.holder, with: new), old != new {
-                (evidence.deadline, evidence.holder, hasPredicted) = (age, nil, true)
-                evidence.predictionEnd = now + age * Self.lifetime.prediction
-            }
+        if !isCancelled {
+            (evidence.first, evidence.holders) = (nil, [])
+        } else if hasReachedDeadline, end ?? wait.start <= wait.start, evidence.isCompleted(by: wait, at: now) {
+            (evidence, hasPredicted) = (fresh, true)
+            evidence.predictionEnd = now + age * Self.lifetime.prediction
         }
         // A busy lock is soon recorded again.
         if locks.count == Self.maximumCount, locks[lock] == nil { locks = [:] }

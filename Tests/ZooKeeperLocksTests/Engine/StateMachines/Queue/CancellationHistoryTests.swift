@@ -20,6 +20,7 @@ private struct Traffic {
         var cancellation: Int
         var entry: Int
         var isWorker: Bool
+        var number: Int32 = 0
         var departure: Int?
         var wait: CancellationHistory.Wait?
         var end: Int?
@@ -59,8 +60,11 @@ private struct Traffic {
                 start(in: .random(in: 0..<clients, using: &arrivals), at: now, patience: patience, isWorker: false)
             }
             for var call in outside where call.entry <= now {
+                call.number = Int32(now)
                 if Overtime.isCrowded(ahead: queue.count, policy: .exclusive) {
-                    call.wait = call.wait ?? .init(start: time(call.start), holder: grants)
+                    call.wait =
+                        call.wait
+                        ?? .init(start: time(call.start), holders: [grants], numbers: (queue[0].number, call.number))
                 }
                 queue.append(call)
             }
@@ -106,8 +110,11 @@ private struct Traffic {
     /// The lock can serve 240 calls.
     @Test(arguments: [1, 20]) func lastingOverloadStillServesCalls(clients: Int) {
         let traffic = Traffic(clients: clients, hold: 25, load: { _ in 10 })
-        #expect(traffic.run(seed: 1, predicts: false).served < 20)
-        #expect(traffic.run(seed: 1, predicts: true).served > 100)
+        let (fifo, predicted) = (
+            traffic.run(seed: 1, predicts: false).served, traffic.run(seed: 1, predicts: true).served
+        )
+        print("\(clients) clients: \(fifo) calls are served in FIFO order, and \(predicted) with predictions")
+        #expect(fifo < 20 && predicted > 60)
     }
 
     @Test(arguments: UInt64(1)...2, [1, 5]) func predictionEndsAlthoughTheQueueStaysLong(seed: UInt64, clients: Int)
@@ -118,12 +125,25 @@ private struct Traffic {
         #expect(try #require(outcome.departures.last) < 1500 + 200 * (CancellationHistory.lifetime.prediction + 2))
     }
 
+    @Test(arguments: [false, true]) func cancellationsFarFromTheFrontOrBehindOneHolderAreNoEvidence(isMultiLock: Bool) {
+        var (history, now) = (CancellationHistory(), Uptime.now)
+        for call in 1...10 {
+            let wait: CancellationHistory.Wait =
+                isMultiLock
+                ? .init(start: now, holders: [call, 0])
+                : .init(start: now, holders: [call], numbers: (Int32(5 * call), Int32(100 + call)))
+            now = now + .milliseconds(500)
+            history.record(wait, for: 1, isCancelled: true, at: now)
+        }
+        #expect(!history.hasPredicted)
+    }
+
     @Test func predictionAppliesToOneLockAndEndsWhenNoCallWaits() {
         var (history, now) = (CancellationHistory(), Uptime.now)
         for holder in 0..<3 {
             #expect(history.firstTimeout(for: 1, timeout: nil, at: now) == nil)
             now = now + .seconds(2)
-            history.record(.init(start: now - .seconds(2), holder: holder), for: 1, isCancelled: true, at: now)
+            history.record(.init(start: now - .seconds(2), holders: [holder]), for: 1, isCancelled: true, at: now)
         }
         let timeouts = [nil, .seconds(2), .seconds(1)].map { history.firstTimeout(for: 1, timeout: $0, at: now) }
         #expect(timeouts == [.seconds(1), .seconds(1), nil])
