@@ -29,6 +29,10 @@ extension QueueMachine {
         // This cannot be true for both a contender and its successor.
         let (own, bit) = (SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0, Int32(numbersPerEntry))
         recording.isExpectedToMatch = own & bit != 0 && wait.predecessor.sequence.rawValue & bit == 0
+        // A path's creator uses up the number 1, whose record shows when the third holder began.
+        if own == 2, wait.predecessor.sequence.rawValue == 0, !policy.pathIsTemporary {
+            recording.isExpectedToMatch = true
+        }
         recording.predecessor = wait.predecessor.string
         if wait.predecessorIsHead, !recording.hasRead, isConnected { actions.append(.readParent(step: step)) }
     }
