@@ -174,13 +174,15 @@ public struct LeaderElection: Sendable {
         while !client.mustStopCurrentTask {
             var elected = ContinuousClock.now
             do {
-                try await client.run({ try await runTerm(of: $0, lead) }, .unlimited, isolation: isolation) {
-                    plan -> LockQueue.BodyLease in
-                    let grant = try await campaign(
-                        plan, resignsOnRequest: options.revocationGracePeriod != nil, file: file, line: line)
-                    elected = .now
-                    return grant
-                }
+                try await client.run(
+                    { try await runTerm(of: $0, lead) }, .unlimited, isolation: isolation,
+                    acquire: {
+                        plan -> LockQueue.BodyLease in
+                        let grant = try await campaign(
+                            plan, resignsOnRequest: options.revocationGracePeriod != nil, file: file, line: line)
+                        elected = .now
+                        return grant
+                    })
             } catch LockError.lost(path, _, token: _) {
                 // Rejoin the election.
             } catch  where client.isOrderlyStop(error) {

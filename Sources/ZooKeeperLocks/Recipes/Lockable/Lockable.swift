@@ -114,12 +114,12 @@ extension Lockable {
                     // A recipe's `Grant` is `Lease`, so the cast cannot fail.
                     guard let grant = lease as? Grant else { throw LockError.released(lease.path) }
                     return try await body(grant)
-                }, timeout ?? .zero, isolation: isolation
-            ) { plan async throws(LockError) in
-                try await timeout == nil
-                    ? recipe.joinOrTry(plan, file: file, line: line)
-                    : recipe.joinOrAcquire(plan, file: file, line: line)
-            }
+                }, timeout ?? .zero, isolation: isolation,
+                acquire: { plan async throws(LockError) in
+                    try await timeout == nil
+                        ? recipe.joinOrTry(plan, file: file, line: line)
+                        : recipe.joinOrAcquire(plan, file: file, line: line)
+                })
         }
         var isAcquired = false
         do {

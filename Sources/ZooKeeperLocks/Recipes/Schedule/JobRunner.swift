@@ -72,10 +72,12 @@ struct JobRunner {
         switch decision {
         case .run:
             let (lock, origin) = (job.lock, origin)
-            try await lock.client.run({ try await attemptIfDue(holding: $0, body) }, .unlimited, isolation: isolation) {
-                LockQueue.BodyLease(
-                    lease: try await lock.acquire($0, file: origin.file, line: origin.line), preparesWork: true)
-            }
+            try await lock.client.run(
+                { try await attemptIfDue(holding: $0, body) }, .unlimited, isolation: isolation,
+                acquire: {
+                    LockQueue.BodyLease(
+                        lease: try await lock.acquire($0, file: origin.file, line: origin.line), preparesWork: true)
+                })
         case .reject(let request, let reason):
             guard try await change(control, { $0.reject(request, reason: reason) }) else { break }
             reporter.log(.warning, "a requested run was rejected: \(reason)")

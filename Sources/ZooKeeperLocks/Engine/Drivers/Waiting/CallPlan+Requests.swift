@@ -27,11 +27,13 @@ extension CallPlan {
         }
         try lease?.checkHeld()
         do throws(ZooKeeperError) {
-            return try await repeating(until: limit, while: { _ in !mustStop && lease?.isHeld != false }) {
-                () async throws(ZooKeeperError) in
-                lease?.holder.postponeCollection()
-                return try await request()
-            }
+            return try await repeating(
+                until: limit, while: { _ in !mustStop && lease?.isHeld != false },
+                {
+                    () async throws(ZooKeeperError) in
+                    lease?.holder.postponeCollection()
+                    return try await request()
+                })
         } catch {
             if error.code == .cancelled { throw .cancelled(path) }
             guard error.isRetriable, waits else { throw .session(error) }
