@@ -41,7 +41,7 @@ struct Run: Sendable {
         let schedule = testsAvailability ? soak.schedule : .overlapping
         let ledger = try Ledger(environment, soak.leaveOut)
         try ledger.prepare()
-        try await Snapshots.prolong(in: environment)
+        if soak.workloads.contains(.reusedKeys) { try await Snapshots.prolong(in: environment) }
         let start = ContinuousClock.now
         let end = start + .seconds(soak.minutes * 60)
         let assignments = (1...soak.workers).map {

@@ -4,7 +4,9 @@ import Testing
 
 extension ExampleTests {
     @Test func oneMinuteSoakFindsNoViolations() async throws {
-        let soak = try await Example("soak").run("--minutes", "1")
+        let soak = try await Example("soak").run(
+            "--minutes", "1", "--workloads", "recipes", "guarded-writes", "key-set", "overload", "scheduled-job",
+            "long-hold")
         #expect(soak.status == .exited(0), "\(soak.verdict)")
         #expect(soak.number("grants") ?? 0 > 500)
         #expect(soak.number("faults") ?? 0 > 5)
@@ -18,6 +20,14 @@ extension ExampleTests {
             #expect(workloads[name] ?? 0 > 0, "\(name)")
         }
         #expect(workloads["inspections"] ?? 0 >= 4)
+    }
+
+    /// Together with the other workloads, this one would saturate a small machine.
+    @Test func reusedKeysStayExclusiveWhenMembersRejoinEmpty() async throws {
+        let soak = try await Example("soak").run(
+            "--minutes", "0.7", "--workloads", "reused-keys", "--faults", "rejoin-empty", "--length", "0.1")
+        #expect(soak.status == .exited(0), "\(soak.verdict)")
+        #expect(soak.number("faults") ?? 0 > 0 && soak.number("grants") ?? 0 > 100)
     }
 
     @Test func singleFaultsCauseNoNeedlessLoss() async throws {
