@@ -1,21 +1,21 @@
 /// A list that needs no allocation unless it has several elements.
 struct ShortList<Element> {
-    private var first: Element?
-    private var others: [Element] = []
+    private var only: Element?
+    /// All elements, if there are several.
+    private var several: [Element] = []
 
-    init(only element: Element? = nil) { first = element }
-    init(_ elements: [Element]) { (first, others) = (elements.first, Array(elements.dropFirst())) }
+    init(only element: Element? = nil) { only = element }
+
+    init(_ elements: [Element]) { if elements.count > 1 { several = elements } else { only = elements.first } }
 
     /// - Parameter transform: Receives each index and element.
     func map<Value>(_ transform: (Int, Element) -> Value) -> ShortList<Value> {
-        var list = ShortList<Value>(only: first.map { transform(0, $0) })
-        if !others.isEmpty { list.others = others.enumerated().map { transform($0 + 1, $1) } }
-        return list
+        several.isEmpty ? .init(only: only.map { transform(0, $0) }) : .init(several.enumerated().map(transform))
     }
 
     func forEach(_ body: (Element) -> Void) {
-        if let first { body(first) }
-        for element in others { body(element) }
+        if let only { body(only) }
+        for element in several { body(element) }
     }
 }
 

@@ -132,10 +132,10 @@ extension World {
         let client = contenders[number].client
         let entry = contenders[number].entry
         if case .create = action, clients[client].renewal?.waiters.isEmpty == false {
-            return post(number, .created(.failure(RequestFailure(.sequenceExhausted))), of: entry)
+            return post(number, .renewal(queue: 0, .required), of: entry)
         }
         if case .create = action, clients[client].renewalGate.isClosed(for: Self.path, at: uptime) {
-            return post(number, .created(.failure(.renewalInProgress)), of: entry)
+            return post(number, .renewal(queue: 0, .gateClosed), of: entry)
         }
         if let operation = QueueOperation(action) {
             if operation.isListing { contenders[number].hasListed = true }
@@ -187,8 +187,11 @@ extension World {
         case .checkTouch(let name): read(name, for: .touchCheck(number, entry: entry), client)
         case .recordHead(let record):
             submit(ServerRequest(record.request(on: Self.path)), for: .headRecord(number, entry: entry, record), client)
-        case .startRenewal(let czxid): renew(czxid: czxid, for: number, step: nil)
-        case .awaitRenewal(let czxid, let step): renew(czxid: czxid, for: number, step: step)
+        case .renewal(.start(let czxid)): renew(czxid: czxid, for: number, step: nil)
+        case .renewal(.limitWait):
+            eventQueue.add(
+                .renewalWaitExpired(contender: number, entry: entry), at: now + RenewalAction.waitLimit.milliseconds)
+        case .renewal(.awaitResult(let czxid, let step)): renew(czxid: czxid, for: number, step: step)
         case .abandonCreate(let prefix): abandonCreate(prefix, number)
         case .discard(let name):
             let discarder = Discarder(contender: number, entry: entry)

@@ -8,7 +8,7 @@ extension World {
     struct Renewal {
         var attempt: PathRenewal
         var start: Int64
-        var origin: (czxid: Int64, contender: Int)
+        var origin: (czxid: Int64?, contender: Int)
         var waiters: [(contender: Int, entry: Int, step: Int)] = []
         /// Identifies the requests that are due or in flight.
         var round = 0
@@ -16,7 +16,7 @@ extension World {
         var results: [Int: RequestResult] = [:]
     }
 
-    mutating func renew(czxid: Int64, for contender: Int, step: Int?) {
+    mutating func renew(czxid: Int64?, for contender: Int, step: Int?) {
         let client = contenders[contender].client
         if clients[client].renewal == nil, step != nil || clients[client].renewalSchedule.isDue(Self.path, at: uptime) {
             startRenewal((czxid, contender), client)
@@ -27,7 +27,7 @@ extension World {
         clients[client].renewal?.waiters.append((contender, contenders[contender].entry, step))
     }
 
-    private mutating func startRenewal(_ origin: (czxid: Int64, contender: Int), _ client: Int) {
+    private mutating func startRenewal(_ origin: (czxid: Int64?, contender: Int), _ client: Int) {
         let attempt = PathRenewal(
             Self.path, czxid: origin.czxid, policy: contenders[origin.contender].machine.policy,
             contents: .init(acl: clients[client].acl), uuid: RandomUUID.text(0, UInt64(nextNumber())),
@@ -58,7 +58,7 @@ extension World {
             }
             clients[client].renewal = nil
             for (contender, entry, step) in renewal.waiters {
-                post(contender, .parentsCreated(step: step, .success(())), of: entry)
+                post(contender, .renewal(queue: 0, .finished(step: step, .success(()))), of: entry)
             }
         }
     }
@@ -82,7 +82,7 @@ extension World {
         renewal.waiters.removeAll { contenders[$0.contender].machine.exitReason != nil }
         clients[client].renewal = renewal
         for (contender, entry, _) in renewal.waiters {
-            post(contender, renewal.attempt.position.map { .foundBusy(queue: 0, $0) }, of: entry)
+            post(contender, renewal.attempt.position.map { .renewal(queue: 0, .blocked($0)) }, of: entry)
         }
         perform(action, client)
     }

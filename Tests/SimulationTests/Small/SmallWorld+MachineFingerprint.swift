@@ -118,6 +118,7 @@ extension SmallWorld {
         case .leaving: hash.add(14)
         case .betweenSessions: hash.add(15)
         case .ended: hash.add(16)
+        case .awaitingRenewal: hash.add(18)
         case .firstWaiter(let own):
             hash.add(17)
             add(own, to: &hash)

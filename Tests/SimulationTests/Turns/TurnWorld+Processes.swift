@@ -124,7 +124,7 @@ extension TurnWorld {
         case .end: processes[number].contenders[node] = nil
         case .pause(_, let step): post(number, node, .paused(step: step))
         case .notifyDowngrade, .notifyRevocation, .abandonCreate, .discard, .reportOrphan, .reportTouchFailure,
-            .recordHead, .startRenewal, .awaitRenewal, .positionLost:
+            .recordHead, .renewal, .positionLost:
             break
         }
     }

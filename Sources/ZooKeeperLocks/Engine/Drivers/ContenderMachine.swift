@@ -24,6 +24,7 @@ protocol ContenderEvent: Sendable {
     static func sessionEnded(_ code: ZooKeeperError.Code) -> Self
     static func giveUp(_ reason: QueueMachine.ExitReason) -> Self
     static func foundBusy(queue: Int, _ position: QueueView.Ahead) -> Self
+    static func renewal(queue: Int, _ event: RenewalEvent) -> Self
     static var cleanupTimedOut: Self { get }
     static var release: Self { get }
     static func leaseEnded(_ reason: LossReason) -> Self

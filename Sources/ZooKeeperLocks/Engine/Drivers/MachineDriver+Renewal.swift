@@ -2,37 +2,36 @@ import ZooKeeper
 
 /// Connects a contender with its session's ``PathRenewalDriver``.
 extension MachineDriver {
-    /// Returns the failure of an entry that is not sent yet, because it would disturb a renewal.
-    func renewalObstacle(_ entry: Entry) -> RequestFailure? {
+    /// Returns the event to post instead of sending an entry that would disturb a renewal.
+    func renewalObstacle(_ entry: Entry) -> Machine.Event? {
         guard !entry.services.renewals.isIdle else { return nil }
         if let queue = paths.firstIndex(where: entry.services.renewals.hasWaiters) {
-            return RequestFailure(.sequenceExhausted, failedOperation: queue)
+            return .renewal(queue: queue, .required)
         }
-        guard paths.contains(where: entry.services.renewals.isGateClosed) else { return nil }
+        guard let queue = paths.firstIndex(where: entry.services.renewals.isGateClosed) else { return nil }
         ticket.reservation?.advance(to: .waiting)
-        return .renewalInProgress
+        return .renewal(queue: queue, .gateClosed)
     }
 
-    func startRenewal(of queue: Int, czxid: Int64, _ entry: Entry?) {
-        if let entry { renew(queue, czxid: czxid, for: nil, entry) }
-    }
-
-    func awaitRenewal(
-        of queue: Int, czxid: Int64, _ entry: Entry?,
-        as event: @escaping @Sendable (Result<Void, RequestFailure>) -> Machine.Event
-    ) {
+    func performRenewal(_ action: RenewalAction, of queue: Int, _ entry: Entry?) {
         guard let entry else { return }
-        let waiter = PathRenewalDriver.Waiter(
-            call: entry, sharingLimit: lockQueue.policy.isExclusive ? nil : .now + holderLimit(entry),
-            onBusy: { entry.post(.foundBusy(queue: queue, $0)) }, completion: { entry.post(event($0)) })
-        renew(queue, czxid: czxid, for: waiter, entry)
-        ticket.reservation?.advance(to: .waiting)
+        let post: @Sendable (RenewalEvent) -> Void = { entry.post(.renewal(queue: queue, $0)) }
+        switch action {
+        case .start(let czxid): renew(queue, czxid: czxid, for: nil, entry)
+        case .awaitResult(let czxid, let step):
+            let waiter = PathRenewalDriver.Waiter(
+                call: entry, sharingLimit: lockQueue.policy.isExclusive ? nil : .now + holderLimit(entry),
+                onBusy: { post(.blocked($0)) }, completion: { post(.finished(step: step, $0)) })
+            renew(queue, czxid: czxid, for: waiter, entry)
+            ticket.reservation?.advance(to: .waiting)
+        case .limitWait: TimerThread.shared.schedule(at: .now + RenewalAction.waitLimit) { post(.waitExpired) }
+        }
     }
 
     /// How long a holder can delay a renewal before it counts as long-running. A crashed one leaves sooner.
     private func holderLimit(_ entry: Entry) -> Duration { entry.session.timeout * 3 }
 
-    private func renew(_ queue: Int, czxid: Int64, for waiter: PathRenewalDriver.Waiter?, _ entry: Entry) {
+    private func renew(_ queue: Int, czxid: Int64?, for waiter: PathRenewalDriver.Waiter?, _ entry: Entry) {
         let (path, policy, acl, limit) = (path(ofQueue: queue), lockQueue.policy, configuration.acl, holderLimit(entry))
         entry.services.renewals.renew(path, in: entry.session, for: waiter) {
             let record = Owner.current(label: "renewing the path").data

@@ -18,7 +18,8 @@ protocol MachineDriver: ContenderDriver {
     var queueCount: Int { get }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
-    /// A requirement, so that each driver gets a specialized copy for callers that do not know its type.
+    /// Whether the contender is leaving or has left. This is a protocol requirement so that the compiler specializes its
+    /// default implementation for each driver.
     var hasExitReason: Bool { get }
 
     func path(ofQueue queue: Int) -> NodePath

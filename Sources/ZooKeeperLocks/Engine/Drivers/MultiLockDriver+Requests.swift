@@ -58,10 +58,12 @@ extension MultiLockDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
-        if let failure = renewalObstacle(entry) {
+        if let event = renewalObstacle(entry) {
             unpinPaths()
-            return entry.post(.created(.failure(failure)))
+            return entry.post(event)
         }
+        // Join first, because the table keeps its predictions for a retry only if it counts this contender.
+        joinKeys(entry)
         let (isPinned, expectsEmptyQueues) = withCore { core in
             core.usedExtraSequenceNumber = false
             return (core.driverState.pins != nil, core.machine.expectsEmptyQueue)
@@ -86,7 +88,6 @@ extension MultiLockDriver {
             protections = []
             joint = writes(holding: nil)
         }
-        joinKeys(entry)
         enterDirectly(joint.request, access, entry) { [self, joint, access, protections] result in
             if let queue = joint.contendedQueue(in: result) { _ = record(.contendedKey, in: queue, entry) }
             if isPinned, !result.wasRejectedTemporarily { unpinPaths() }

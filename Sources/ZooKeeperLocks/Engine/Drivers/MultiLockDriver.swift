@@ -75,10 +75,9 @@ final class MultiLockDriver: MachineDriver {
         case .inQueue(let queue, .pause(let length, let step)):
             pause(length, of: entry, .inQueue(queue, .paused(step: step)))
         case .inQueue(let queue, .recordHead(let record)): write(record, in: queue, entry)
-        case .inQueue(let queue, .startRenewal(let czxid)): startRenewal(of: queue, czxid: czxid, entry)
-        case .inQueue(let queue, .awaitRenewal(let czxid, let step)):
-            unpinPaths()
-            awaitRenewal(of: queue, czxid: czxid, entry) { .parentCreated(step: step, queue: queue, $0) }
+        case .inQueue(let queue, .renewal(let action)):
+            if case .awaitResult = action { unpinPaths() }
+            performRenewal(action, of: queue, entry)
         case .inQueue(_, .yield(let own)): prepareHandoff(of: own, entry)
         case .inQueue(let queue, .notifyPosition(let own, let view)): notifyPosition(own, view, in: paths[queue])
         case .create, .list, .readLayout, .createParents, .readCzxid, .flush, .verify, .removeAll, .inQueue:

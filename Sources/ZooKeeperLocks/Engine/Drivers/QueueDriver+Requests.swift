@@ -42,7 +42,7 @@ extension QueueDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
-        if let failure = renewalObstacle(entry) { return entry.post(.created(.failure(failure))) }
+        if let event = renewalObstacle(entry) { return entry.post(event) }
         let record = Owner.record(
             label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: takesTurns,
             holding: ticket.plan.nested?.holding)

@@ -110,9 +110,7 @@ final class QueueDriver: MachineDriver {
             end()
         case .pause(let length, let step): pause(length, of: entry, .paused(step: step))
         case .recordHead(let record): write(record, in: 0, entry)
-        case .startRenewal(let czxid): startRenewal(of: 0, czxid: czxid, entry)
-        case .awaitRenewal(let czxid, let step):
-            awaitRenewal(of: 0, czxid: czxid, entry) { .parentsCreated(step: step, $0) }
+        case .renewal(let action): performRenewal(action, of: 0, entry)
         case .yield(let own): prepareHandoff(of: own, entry)
         case .create, .list, .listAndWatch, .createParents, .watch, .readParent, .touch, .replace, .verify, .flush,
             .readNode, .delete:

@@ -9,6 +9,10 @@ import Foundation
 /// The servers delete an idle semaphore, so a change cannot reach all of them. This record lets a client that specifies
 /// two numbers create a missing path with the new one. Safety does not depend on it, because all clients use the number
 /// that the semaphore's path stores.
+///
+/// For example, `{"format":1,"replaced":{"7":3}}` maps the previous number 7 to 3. The nearest ancestor with an entry for a
+/// semaphore's previous number applies. A new record starts with its ancestors' entries, and a change updates every record
+/// under its path.
 struct PermitChanges: Hashable, Sendable, Codable {
     /// No key has this name; see ``KeyName``.
     static let nodeName: String = "%permits"

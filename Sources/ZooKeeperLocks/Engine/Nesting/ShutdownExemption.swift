@@ -1,6 +1,10 @@
 import ZooKeeper
 
 /// Whether a request continues during a graceful shutdown, because a holder may need it in order to finish.
+///
+/// A body may be awaiting a `Task { }` that it has started, so that task is exempt while the body runs. A shutdown must end
+/// even if every body starts another task. During the client's shutdown, that body must therefore predate it, and a later
+/// body can nest calls through only a few further tasks.
 struct ShutdownExemption {
     /// The bodies on whose behalf a request continues.
     struct Sponsors: Sendable {

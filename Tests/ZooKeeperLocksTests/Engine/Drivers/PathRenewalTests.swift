@@ -92,7 +92,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: ages) func jobContinuesWithItsRecordsAfterARenewal(age: Int32) async throws {
-        #expect(RenewalListing.jobNodes == JobStore.nodeNames)
+        #expect(ChildName.jobNodes == JobStore.nodeNames)
         try await withPath(aged: 0) { client, _ in
             let runs = Counter()
             // With a clock of its own, the job accepts the servers' date of 1970.

@@ -83,4 +83,23 @@ import _ZooKeeperMutex
             #expect(try await once.current() == [7])
         }
     }
+
+    @Test func repeatedEntryOfSeveralKeysIsProtected() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let entries = Locked<[Request]>([])
+            let lock = try client.keyedLock("/keys")
+            try await lock.acquire("first").release()
+            let previous = try await lock.acquire(["a", "b"])
+            interceptor.setRule { request in
+                guard request.entryCount > 0 else { return .forward }
+                entries.withLock { $0.append(request) }
+                return entries.withLock(\.count) == 1 ? .reject(.throttled) : .forward
+            }
+            await previous.release()
+            let lease = try await lock.acquire(["a", "b"])
+            let entry = entries.withLock(\.last)
+            for node in lease.contender.nodes { #expect(entry?.deletes(node) == true) }
+            await lease.release()
+        }
+    }
 }

@@ -7,6 +7,8 @@ import _ZooKeeperMutex
 /// leave empty. With many keys, some path is missing at almost any moment. A *pin* is an ephemeral child that is not a
 /// contender, so it blocks no client but makes the deletion fail. Pins are set one path at a time, so the loss of one
 /// path does not undo the progress on the others.
+///
+/// Pins briefly double the call's room in the session, so it throws `tooManyEphemeralNodes` if that is unavailable.
 final class PathPins: Sendable {
     private static let maximumAttempts = 20
 
@@ -28,7 +30,9 @@ final class PathPins: Sendable {
         completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         guard pins.withLock({ $0 != nil && $0?[path] == nil }) else { return completion(.success(())) }
-        let (node, acl) = (path.appending(unchecked: "_p_" + RandomUUID.next()), lockQueue.configuration.acl)
+        let (node, acl) = (
+            path.appending(unchecked: ChildName.pinPrefix + RandomUUID.next()), lockQueue.configuration.acl
+        )
         if attempt > 1, session.isKnownUsable(acl) {
             let request = Request.create(path, data: ParentData.empty, mode: .container, acl: acl)
             session.submit(request, deadline: deadline) { _ in }

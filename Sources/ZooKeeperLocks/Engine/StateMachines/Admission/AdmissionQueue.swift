@@ -4,6 +4,9 @@ import ZooKeeper
 ///
 /// An admitted call takes a share of the ``EntryWindow`` until it holds its lock or waits for it, and room for its
 /// znodes until they are deleted. This file keeps those counts. The extensions choose the order and apply the rules.
+///
+/// Each level of nesting leaves some room to deeper calls. A nested call uses that reserve only if it need not wait for
+/// another task of the same client, which can starve a nested multi-lock while the session stays full.
 struct AdmissionQueue<Waiter> {
     typealias Ticket = UInt64
 

@@ -43,6 +43,9 @@ extension MultiLockMachine {
             update(&listings)
             transition(to: .entering(created: created, listings))
             handleCreateResult()
+        case .awaitingRenewal(var listings?):
+            update(&listings)
+            retryAfterClosedGate(listings)
         case .recovering(let flushed, var listings):
             update(&listings)
             transition(to: .recovering(flushed: flushed, listings))
@@ -67,14 +70,6 @@ extension MultiLockMachine {
         case .failure(let failure) where failure.code == .noNode:
             // The transaction reports only the first missing parent, so create all of them.
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
-        case .failure(let failure) where failure.code == .sequenceExhausted:
-            awaitRenewal(of: failure.failedOperation ?? 0, czxid: 0)
-        case .failure(.renewalInProgress):
-            for (queue, listed) in listings.listed.enumerated() {
-                if let end = try? listed?.get().end { lastKnownPosition = (queue, end) }
-            }
-            attempts = 0
-            retryLater(.enter)
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
@@ -150,7 +145,7 @@ extension MultiLockMachine {
         names.enumerated().map { Node(queue: $0, name: $1) }
     }
 
-    private mutating func fail(_ failure: RequestFailure, _ operation: String, leaving names: [String] = []) {
+    mutating func fail(_ failure: RequestFailure, _ operation: String, leaving names: [String] = []) {
         exitReason = .failed(failure, operation: operation)
         exitQueue = exitQueue ?? failure.failedOperation
         names.isEmpty ? finish() : leave(nodes(named: names))

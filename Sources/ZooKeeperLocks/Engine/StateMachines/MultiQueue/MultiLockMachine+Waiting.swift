@@ -5,13 +5,11 @@ import ZooKeeper
 /// Handles waiting in all queues, each with its own machine, until the contender is at the head of every queue.
 extension MultiLockMachine {
     /// The contender's znodes, one for each queue.
-    var nodes: [Node] {
-        queues.indices.compactMap { queue in nodeNames[queue].map { Node(queue: queue, name: $0) } }
-    }
+    var nodes: [Node] { nodes(named: nodeNames) }
 
     mutating func resetQueues() {
         lastQueueStep = max(lastQueueStep, queues.map(\.step).max() ?? 0)
-        (queues, nodeNames, heads) = ([], [:], [])
+        (queues, nodeNames, heads) = ([], [], [])
         hasLostPosition = false
         revocation = nil
     }
@@ -25,7 +23,8 @@ extension MultiLockMachine {
         guard exhaustedQueue == nil else { return leave(nodes(named: names), isReturning: true) }
         resetQueues()
         transition(to: .waiting)
-        for (queue, name) in names.enumerated() {
+        nodeNames = names
+        for queue in names.indices {
             var machine = QueueMachine(
                 onlyIfAvailable: onlyIfAvailable, isPartOfMultiLock: !injectedBugs.reentersOnlyOneQueue, policy: policy)
             // Start above all earlier step numbers, so that responses meant for previous machines are ignored.
@@ -33,7 +32,6 @@ extension MultiLockMachine {
             // The entry's temporary znode uses up a number of the first queue, and its placeholders one of each key.
             if queue == 0 && count > 1 || policy.pathIsTemporary { machine.numbersPerEntry = 2 }
             queues.append(machine)
-            nodeNames[queue] = name
         }
         for (queue, name) in names.enumerated() {
             let own = QueueMachine.OwnNode(name: name, czxid: czxid)
@@ -72,12 +70,12 @@ extension MultiLockMachine {
             case .notifyRevocation(let request):
                 revocation = request
                 if isHeld { actions.append(.notifyRevocation(request)) }
-            case .list, .listAndWatch, .watch, .readParent, .pause, .notifyPosition, .recordHead, .startRenewal:
+            case .list, .listAndWatch, .watch, .readParent, .pause, .notifyPosition, .recordHead, .renewal:
                 actions.append(.inQueue(queue, action))
             case .create, .createParents, .flush, .abandonCreate, .readNode:
                 if injectedBugs.reentersOnlyOneQueue { actions.append(.inQueue(queue, action)) }
             case .touch, .replace, .notifyDowngrade, .verify, .delete, .discard, .yield, .reportExit, .awaitSession,
-                .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure, .awaitRenewal, .end:
+                .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure, .end:
                 // Ignored, because this machine makes these decisions for all queues together.
                 break
             }
@@ -189,9 +187,10 @@ extension MultiLockMachine {
     /// For a contender that may be granted the lock soon, one is enough, because only the session needs to be verified.
     var heartbeatNodes: [String] {
         switch phase {
-        case .held(isLost: false): nodes.map(\.name)
+        // The driver compares this array after each event, which takes constant time while its storage is the same.
+        case .held(isLost: false): nodeNames
         case .waiting where queues.contains { $0.heartbeatNode == nil }: []
-        case .waiting, .verifying: nodeNames[0].map { [$0] } ?? []
+        case .waiting, .verifying: Array(nodeNames.prefix(1))
         default: []
         }
     }
@@ -224,8 +223,9 @@ extension MultiLockMachine {
             leave(nodes)
         case .readingCzxid(let names, _):
             exitReason = reason
-            leave(names.enumerated().map { Node(queue: $0, name: $1) })
-        case .idle, .betweenSessions, .creatingParents, .awaitingRetry(.enter), .awaitingRetry(.createParents),
+            leave(nodes(named: names))
+        case .idle, .betweenSessions, .creatingParents, .awaitingRenewal, .awaitingRetry(.enter),
+            .awaitingRetry(.createParents),
             .delayed:
             exitReason = reason
             finish()

@@ -52,6 +52,7 @@ struct MultiLockMachine: Sendable {
         case sessionEnded(ZooKeeperError.Code)
         case giveUp(QueueMachine.ExitReason)
         case foundBusy(queue: Int, QueueView.Ahead)
+        case renewal(queue: Int, RenewalEvent)
         case cleanupTimedOut
         case release
     }
@@ -120,6 +121,8 @@ struct MultiLockMachine: Sendable {
         case delayed(Step)
         case entering(created: Result<Entered, RequestFailure>?, Listings)
         case creatingParents([Result<Void, RequestFailure>?])
+        /// The path of one queue is being renewed. The listings are those that follow a closed ``RenewalGate``.
+        case awaitingRenewal(Listings?)
         case readingCzxid(names: [String], Listings)
         case recovering(flushed: Result<Void, RequestFailure>?, Listings)
         /// The contender is waiting in all queues. See ``queues``.
@@ -165,7 +168,7 @@ struct MultiLockMachine: Sendable {
     /// One machine for each queue. The array is empty until all of the contender's znodes are known.
     var queues: [QueueMachine] = []
     /// The name of the contender's znode in each queue.
-    var nodeNames: [Int: String] = [:]
+    var nodeNames: [String] = []
     /// The highest step number that any previous queue machine reached.
     var lastQueueStep = 0
     /// The queues in which this contender is the head.
@@ -224,6 +227,7 @@ struct MultiLockMachine: Sendable {
         case .foundBusy(let queue, let position):
             lastKnownPosition = (queue, position)
             if onlyIfAvailable { giveUp(.unavailable) }
+        case .renewal(let queue, let event): handleRenewal(event, of: queue)
         case .cleanupTimedOut: reportExit()
         case .release: release()
         case .listed, .layoutRead, .parentCreated, .czxidRead, .flushed, .verified: break
@@ -261,12 +265,6 @@ struct MultiLockMachine: Sendable {
     mutating func reenter() {
         uuid = RandomUUID.successor(of: uuid)
         if let queue = exhaustedQueue.take() { awaitRenewal(of: queue, czxid: czxid) } else { begin(.enter) }
-    }
-
-    mutating func awaitRenewal(of queue: Int, czxid: Int64) {
-        step += 1
-        transition(to: .creatingParents((0..<count).map { $0 == queue ? nil : .success(()) }))
-        actions.append(.inQueue(queue, .awaitRenewal(czxid: czxid, step: step)))
     }
 
     private var emptyListings: Listings {

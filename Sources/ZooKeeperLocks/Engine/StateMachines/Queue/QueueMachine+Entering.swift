@@ -54,7 +54,7 @@ extension QueueMachine {
         let view = QueueView(head: name)
         (expectsEmptyQueue, attempts, parentAttempts) = (false, 0, 0)
         (lastKnownPosition, firstNode) = (view.summary, name)
-        if name.sequence.needsRenewal { actions.append(.startRenewal(czxid: own.czxid)) }
+        if name.sequence.needsRenewal { actions.append(.renewal(.start(czxid: own.czxid))) }
         if reportsUncontendedPosition { actions.append(.notifyPosition(own, view)) }
         grant(own)
     }
@@ -80,6 +80,8 @@ extension QueueMachine {
             handleCreateResult()
         case .listing(let own):
             handleListing(own, result)
+        case .awaitingRenewal:
+            retryAfterClosedGate(try? result.get())
         case .recovering(let flushed, _):
             transition(to: .recovering(flushed: flushed, listed: result))
             handleRecoveryResult()
@@ -112,11 +114,6 @@ extension QueueMachine {
             finish()
         case .failure(let failure) where failure.code == .noNode:
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
-        case .failure(let failure) where failure.code == .sequenceExhausted:
-            awaitRenewal(czxid: 0)
-        case .failure(.renewalInProgress):
-            (attempts, lastKnownPosition) = (0, (try? listed.get())?.end ?? lastKnownPosition)
-            retryLater(.enter)
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
@@ -124,13 +121,6 @@ extension QueueMachine {
         case .failure(let failure):
             fail(failure, "create")
         }
-    }
-
-    /// Waits outside the queue of an exhausted path.
-    private mutating func awaitRenewal(czxid: Int64) {
-        step += 1
-        transition(to: .creatingParents)
-        actions.append(.awaitRenewal(czxid: czxid, step: step))
     }
 
     mutating func parentsCreated(_ result: Result<Void, RequestFailure>) {
@@ -159,64 +149,11 @@ extension QueueMachine {
         case .failure(let failure) where failure.isTransient:
             retryLater(.list(own))
         case .failure(let failure):
-            exitReason = .failed(failure, operation: "children")
-            leave(own)
+            leave(own, because: .failed(failure, operation: "children"))
         }
     }
 
-    mutating func decide(_ own: OwnNode, _ queue: QueueListing) {
-        let ownName = ContenderName(own.name)
-        if let number = ownName?.sequence, number.needsRenewal {
-            if injectedBugs.trustsNegativeNumbers ? number.rawValue == .max : number.mayRepeat {
-                remove(own.name)
-                uuid = RandomUUID.successor(of: uuid)
-                return awaitRenewal(czxid: own.czxid)
-            }
-            actions.append(.startRenewal(czxid: own.czxid))
-        }
-        if let permits = policy.permits {
-            guard let found = parentPermits else {
-                guard let failure = parentReadFailure else { return retryLater(.list(own)) }
-                exitReason = .failed(failure, operation: "get")
-                return leave(own)
-            }
-            guard found == permits else {
-                exitReason = .permitCountMismatch(found: found)
-                return leave(own)
-            }
-        }
-        guard let view = QueueView(queue, own: ownName, policy: policy, injectedBugs: injectedBugs) else {
-            // Another client deleted our znode, and the contenders behind it have moved up.
-            return begin(.enter)
-        }
-        lastKnownPosition = view.summary
-        let isFirst = view.ahead == 0 || injectedBugs.assumesEveryHolderIsFirst && view.grantCondition == .now
-        if isFirst, !policy.isSemaphore { firstNode = ownName }
-        actions.append(.notifyPosition(own, view))
-        if case .now = view.grantCondition {
-            guard policy.isSemaphore, view.hasFollowers, touchScope != .nothing, let ownName else { return grant(own) }
-            return grantAndWakeFollowers(own, ownName, in: queue)
-        }
-        if onlyIfAvailable {
-            guard queue.contenders.prefix(view.ahead).areOnlyRenewing else {
-                exitReason = .unavailable
-                return leave(own)
-            }
-            // The renewing client may have crashed.
-            actions.append(.pause(.backOff(attempt: 5), step: Self.renewalLimitStep))
-        }
-        if let reason = view.unsatisfiableReason {
-            // Retry a few times, because the blocking contender may have a short timeout or may not wait at all.
-            unsatisfiableListings += 1
-            guard unsatisfiableListings > Self.maximumUnsatisfiableListings else { return retryLater(.list(own)) }
-            exitReason = .unsatisfiable(reason)
-            return leave(own)
-        }
-        unsatisfiableListings = 0
-        wait(own, view)
-    }
-
-    private mutating func fail(_ failure: RequestFailure, _ operation: String) {
+    mutating func fail(_ failure: RequestFailure, _ operation: String) {
         exitReason = .failed(failure, operation: operation)
         finish()
     }

@@ -1,7 +1,23 @@
 import ZooKeeper
 
-/// Grants the lock. Every path to a grant ends in ``grant(_:)``.
+/// The rule of the lock: **the contender with the lowest sequence number holds it, and every other contender watches its
+/// predecessor.**
+///
+/// ``decide(_:_:)`` applies that rule to a listing, and ``advance(_:)`` to the deletion of the predecessor. Every path to
+/// the lock ends in ``grant(_:)``.
 extension QueueMachine {
+    /// Takes the lock if no contender with a lower number blocks this one, and otherwise watches the nearest one that does.
+    ///
+    /// For an exclusive lock, every contender ahead blocks. ``QueueView`` has the exceptions for readers and permits.
+    mutating func decide(_ own: OwnNode, _ queue: QueueListing) {
+        guard let view = findPosition(of: own, in: queue) else { return }
+        if case .now = view.grantCondition {
+            policy.isSemaphore ? grantPermits(own, view, in: queue) : grant(own)
+        } else if checkWait(own, view, in: queue) {
+            wait(own, view)
+        }
+    }
+
     /// Grants the lock if the predecessor has left and was the only contender ahead.
     mutating func advance(_ wait: Wait) {
         transition(to: .waiting(wait))
@@ -43,8 +59,7 @@ extension QueueMachine {
         case .failure(let failure) where failure.mayBeRetried:
             retryLater(.verify(own))
         case .failure(let failure):
-            exitReason = .failed(failure, operation: "check")
-            leave(own)
+            leave(own, because: .failed(failure, operation: "check"))
         }
     }
 }

@@ -10,8 +10,7 @@ extension QueueMachine {
             return
         case .firstWaiter(let own), .verifying(let own), .awaitingRetry(.list(let own)),
             .awaitingRetry(.listAndWatch(let own)), .awaitingRetry(.verify(let own)), .delayed(.verify(let own)):
-            exitReason = reason
-            leave(own)
+            leave(own, because: reason)
         case .listing(let own):
             exitReason = reason
             refreshPosition()
@@ -20,7 +19,8 @@ extension QueueMachine {
             exitReason = reason
             refreshPosition()
             leave(wait.own, recordingAt: injectedBugs.recordsWaiterAsLastHead ? -1 : nil)
-        case .idle, .betweenSessions, .creatingParents, .awaitingRetry(.enter), .awaitingRetry(.createParents),
+        case .idle, .betweenSessions, .creatingParents, .awaitingRenewal, .awaitingRetry(.enter),
+            .awaitingRetry(.createParents),
             .delayed:
             exitReason = reason
             finish()
@@ -41,6 +41,11 @@ extension QueueMachine {
         if policy.isExclusive, replacement == nil { actions.append(.yield(own)) }
 
         leave(own, recordingAt: recordingVersion)
+    }
+
+    mutating func leave(_ own: OwnNode, because reason: ExitReason) {
+        exitReason = reason
+        leave(own)
     }
 
     mutating func leave(_ own: OwnNode, recordingAt version: Int32? = nil) {

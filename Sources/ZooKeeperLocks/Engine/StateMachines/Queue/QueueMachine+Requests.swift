@@ -37,7 +37,7 @@ extension QueueMachine {
             case .delete(let name, let version): self = .delete(name, recordingAt: version)
             case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
                 .awaitSession, .abandonCreate, .discard, .touchFollowers, .checkTouch,
-                .reportOrphan, .reportTouchFailure, .recordHead, .startRenewal, .awaitRenewal, .positionLost, .end:
+                .reportOrphan, .reportTouchFailure, .recordHead, .renewal, .positionLost, .end:
                 return nil
             }
         }
@@ -86,7 +86,7 @@ extension QueueMachine.Action {
             true
         case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
             .awaitSession, .abandonCreate, .discard, .touchFollowers, .checkTouch, .reportOrphan, .reportTouchFailure,
-            .recordHead, .startRenewal, .awaitRenewal, .positionLost, .end:
+            .recordHead, .renewal, .positionLost, .end:
             false
         }
     }

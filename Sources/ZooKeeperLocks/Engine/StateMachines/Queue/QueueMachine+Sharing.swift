@@ -36,7 +36,9 @@ extension QueueMachine {
         var writerIsMissing = false
     }
 
-    mutating func grantAndWakeFollowers(_ own: OwnNode, _ name: ContenderName, in queue: QueueListing) {
+    /// Grants the permits, and wakes the waiters that may not know that theirs are free too.
+    mutating func grantPermits(_ own: OwnNode, _ view: QueueView, in queue: QueueListing) {
+        guard view.hasFollowers, touchScope != .nothing, let name = ContenderName(own.name) else { return grant(own) }
         if !injectedBugs.skipsTouch { touch = .due }
         grant(own)
         if touchScope == .ownAndFollowers, !injectedBugs.wakesOneWaiterAtATime {

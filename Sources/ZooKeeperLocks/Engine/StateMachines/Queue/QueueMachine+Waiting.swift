@@ -123,8 +123,7 @@ extension QueueMachine {
             watches[name] = .rejected
             guard case .waiting(let wait) = phase else { return }
             guard name == wait.predecessor.string, failure.code != .notAuthorized else { return advance(wait) }
-            exitReason = .failed(failure, operation: "get")
-            leave(wait.own)
+            leave(wait.own, because: .failed(failure, operation: "get"))
         }
     }
 

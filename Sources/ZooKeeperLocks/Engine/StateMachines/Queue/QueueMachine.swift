@@ -5,8 +5,8 @@ import ZooKeeper
 ///
 /// The queue follows ZooKeeper's lock recipe (https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks).
 /// Each contender creates an ephemeral sequential znode. The contender with the lowest sequence number holds the lock,
-/// and each of the others watches only its predecessor. The znode's name contains a UUID, so the contender can find the
-/// znode even if the response to the create request is lost (ZOOKEEPER-1262).
+/// and each of the others watches only its predecessor; see ``decide(_:_:)``. The znode's name contains a UUID, so the
+/// contender can find the znode even if the response to the create request is lost (ZOOKEEPER-1262).
 ///
 /// The machine adds one optimization to the recipe. If a contender knows that its predecessor is the only contender
 /// ahead, and it watches both the predecessor's znode and its own, then it takes the lock without another request when
@@ -49,8 +49,6 @@ struct QueueMachine: Sendable {
     static let allChildren = ""
     /// The step number reserved for the final listing that a contender requests as it leaves.
     static let refreshPositionStep = -1
-    /// The step number reserved for the pause after which a call that does not wait stops waiting for a renewal.
-    static let renewalLimitStep = -2
 
     // Configuration.
 
@@ -191,6 +189,7 @@ struct QueueMachine: Sendable {
         case .foundBusy(_, let position):
             lastKnownPosition = position
             if onlyIfAvailable { giveUp(.unavailable) }
+        case .renewal(_, let event): handleRenewal(event)
         case .cleanupTimedOut: reportExit()
         case .release: release()
         case .parentsCreated, .verified, .flushed, .nodeRead: break
@@ -262,12 +261,6 @@ struct QueueMachine: Sendable {
     }
 
     private mutating func paused(_ step: Int) {
-        if step == Self.renewalLimitStep {
-            switch phase {
-            case .waiting, .firstWaiter: giveUp(.unavailable)
-            default: break
-            }
-        }
         if step == self.step {
             switch phase {
             case .awaitingRetry(let next), .delayed(let next): begin(next)
@@ -332,8 +325,11 @@ extension QueueMachine {
         /// no contender blocks this one, otherwise `waiting` or `firstWaiter`; `creatingParents` if the path does not
         /// exist; `recovering` if the response is lost.
         case entering(created: Result<OwnNode, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?)
-        /// The lock's path is being created or renewed. Next: `entering`.
+        /// The lock's path is being created. Next: `entering`.
         case creatingParents
+        /// The contender stays out of the queue, because its path is being renewed. Next: `entering` when an exhausted path
+        /// has been renewed; `awaitingRetry` after the listing, if the ``RenewalGate`` was closed.
+        case awaitingRenewal
         /// The queue is being listed again because the last listing is inconclusive or out of date. Next: the same
         /// phases as after `entering`.
         case listing(OwnNode)
@@ -373,7 +369,9 @@ extension QueueMachine {
             switch self {
             case .listing, .waiting, .firstWaiter, .verifying, .adopting: true
             case .awaitingRetry(let step), .delayed(let step): step.isQueued
-            case .idle, .entering, .creatingParents, .held, .recovering, .leaving, .betweenSessions, .ended: false
+            case .idle, .entering, .creatingParents, .awaitingRenewal, .held, .recovering, .leaving, .betweenSessions,
+                .ended:
+                false
             }
         }
     }
@@ -430,9 +428,9 @@ extension QueueMachine {
         case suspended
         case sessionEnded(ZooKeeperError.Code)
         case giveUp(ExitReason)
-        /// Replaces `enter` if an ``AvailabilityCheck`` has shown that the contender would have to wait. Also reports the
-        /// contenders that delay the renewal of an exhausted path.
+        /// Replaces `enter` if an ``AvailabilityCheck`` has shown that the contender would have to wait.
         case foundBusy(queue: Int, QueueView.Ahead)
+        indirect case renewal(queue: Int, RenewalEvent)
         /// The caller has released the lock or stopped waiting, and its wait for the clean-up has timed out.
         case cleanupTimedOut
         case release
@@ -447,10 +445,7 @@ extension QueueMachine {
         /// ``QueueMachine/allChildren``.
         case listAndWatch(step: Int)
         case createParents(step: Int)
-        /// Renew the path in the background, unless it was created after the transaction `czxid`.
-        case startRenewal(czxid: Int64)
-        /// Do the same for an exhausted path, and send `parentsCreated` with the result.
-        case awaitRenewal(czxid: Int64, step: Int)
+        case renewal(RenewalAction)
         /// Read a znode and watch it. `exists` is unsuitable because it leaves a watch behind if the znode is missing,
         /// and because it reports no events for a znode that the contender has no permission to read.
         case watch(String)

@@ -110,7 +110,7 @@ struct UncontendedFastPath: Hashable, Sendable {
         isDeletePending = latestSequence == last
     }
 
-    /// Records that the child has been deleted and that it existed until that deletion.
+    /// Records that this session's delete of its znode has succeeded, which shows that no other client had deleted it before.
     mutating func recordDelete(sequence last: Int32) {
         guard latestSequence == last else { return }
         (deletedThrough, latestSequence, isDeletePending) = (last, nil, false)

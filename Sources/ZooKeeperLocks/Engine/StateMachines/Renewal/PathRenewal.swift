@@ -55,7 +55,7 @@ struct PathRenewal: Sendable {
     /// The contenders that delay the attempt, according to the latest listing.
     private(set) var position: QueueView.Ahead?
 
-    private let czxid: Int64
+    private let czxid: Int64?
     private let entry: Request
     private var phase = Phase.listing
     /// The contenders of the first listing that are still in the queue.
@@ -67,11 +67,12 @@ struct PathRenewal: Sendable {
 
     /// - Parameters:
     ///   - czxid: The transaction that created a contender with a high number. A path that is newer needs no renewal.
+    ///     It is `nil` if the caller only wanted to await another attempt, which has ended in the meantime.
     ///   - policy: The policy of that contender.
     ///   - contents: The record and the ACL of the marker.
     ///   - limit: How long to wait for the current contenders to leave.
     init(
-        _ path: NodePath, czxid: Int64, policy: QueuePolicy, contents: QueueMachine.NodeContents, uuid: String,
+        _ path: NodePath, czxid: Int64?, policy: QueuePolicy, contents: QueueMachine.NodeContents, uuid: String,
         limit: Duration
     ) {
         (self.path, self.czxid, self.limit) = (path, czxid, limit)
@@ -96,7 +97,7 @@ struct PathRenewal: Sendable {
         }
         switch replies.last {
         case .children(let names, let stat):
-            guard stat.czxid <= czxid else { return .finish(.unnecessary) }
+            guard let czxid, stat.czxid <= czxid else { return .finish(.unnecessary) }
             return listed(RenewalListing(names, at: path), replies, elapsed)
         case .created(let node, _):
             (marker, limit) = (.created(node), elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1))

@@ -25,8 +25,3 @@ struct RenewalGate: Sendable {
         markers[path] = (head, now + Self.limit)
     }
 }
-
-extension RequestFailure {
-    /// The failure of an entry that a ``RenewalGate`` has delayed.
-    static let renewalInProgress = RequestFailure(.throttled, wasNeverSent: true, detail: "the path is being renewed")
-}

@@ -2,8 +2,6 @@ import ZooKeeper
 
 /// The children of a lock's path, grouped by what a ``PathRenewal`` does with them.
 struct RenewalListing: Sendable {
-    /// The znodes of a scheduled job, which are children of its lock.
-    static let jobNodes = ["schedule", "schedule-history", "schedule-control"]
 
     /// The holders and waiters, in queue order.
     private(set) var contenders: [ContenderName] = []
@@ -23,11 +21,8 @@ struct RenewalListing: Sendable {
             switch ContenderName(name) {
             case let marker? where marker.isRenewalMarker: markers.append(marker)
             case let contender? where !PermitReserve.isReserveNode(contender): contenders.append(contender)
-            case nil
-            where name.hasPrefix("_p_") && name.utf8.count == 39
-                || name.hasPrefix("doctor-") && Int(name.dropFirst(7)) != nil:
-                isPinned = true
-            case nil where !Self.jobNodes.contains(name): foreignChild = path.appending(unchecked: name)
+            case nil where ChildName.isTemporary(name): isPinned = true
+            case nil where !ChildName.jobNodes.contains(name): foreignChild = path.appending(unchecked: name)
             default: copiedNodes.append(path.appending(unchecked: name))
             }
         }
@@ -67,7 +62,7 @@ struct RenewalListing: Sendable {
 
     private static func isOwnChild(_ node: NodePath, _ data: [UInt8], _ stat: Stat) -> Bool {
         guard stat.numChildren == 0, stat.ephemeralOwner == 0 else { return false }
-        return !jobNodes.contains(String(node.name)) || data.isEmpty || data.contains(#""format":1"#.utf8)
+        return !ChildName.jobNodes.contains(String(node.name)) || data.isEmpty || data.contains(#""format":1"#.utf8)
     }
 }
 

@@ -171,10 +171,16 @@ import ZooKeeper
         harness.enter()
         let own = Harness.own(number)
         harness.create(.success(own))
-        #expect(harness.list(.success([own.name])) == [.delete(own.name), .awaitRenewal(czxid: own.czxid, step: 2)])
+        #expect(
+            harness.list(.success([own.name])) == [
+                .delete(own.name), .renewal(.awaitResult(czxid: own.czxid, step: 2)),
+            ])
         #expect(harness.send(.deleted(name: own.name, .success(()))) == [])
         let prefix = ContenderName.prefix(uuid: RandomUUID.successor(of: Harness.uuid))
-        #expect(harness.send(.parentsCreated(step: 2, .success(()))) == [.create(prefix: prefix), .list(step: 3)])
+        #expect(
+            harness.send(.renewal(queue: 0, .finished(step: 2, .success(())))) == [
+                .create(prefix: prefix), .list(step: 3),
+            ])
     }
 
     @Test func expiryWhileWaitingEntersInTheNextSession() {

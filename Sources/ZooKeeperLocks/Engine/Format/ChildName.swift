@@ -1,0 +1,20 @@
+/// The names of the children that this package creates under a lock's path, other than contenders.
+///
+/// A ``PathRenewal`` refuses to replace a path that has any other child, so define a new kind here.
+package enum ChildName {
+    static let jobRecord: String = "schedule"
+    static let jobHistory: String = "schedule-history"
+    static let jobControl: String = "schedule-control"
+    static let jobNodes: [String] = [jobRecord, jobHistory, jobControl]
+
+    /// The prefix of one of the `PathPins`, which a UUID follows.
+    static let pinPrefix: String = "_p_"
+    /// The prefix of the test lock of `zklock doctor`, which a process ID follows.
+    package static let doctorPrefix: String = "doctor-"
+
+    /// Returns whether the child's creator deletes it again soon.
+    static func isTemporary(_ name: String) -> Bool {
+        name.hasPrefix(pinPrefix) && name.utf8.count == pinPrefix.count + 36
+            || name.hasPrefix(doctorPrefix) && Int(name.dropFirst(doctorPrefix.count)) != nil
+    }
+}

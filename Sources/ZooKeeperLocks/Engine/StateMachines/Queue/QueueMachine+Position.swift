@@ -1,0 +1,53 @@
+import ZooKeeper
+
+/// The preconditions of ``decide(_:_:)``. A check that fails has already begun the next step, such as leaving the queue.
+extension QueueMachine {
+    /// Records and reports the contender's position, or returns `nil` if it has no usable one.
+    mutating func findPosition(of own: OwnNode, in queue: QueueListing) -> QueueView? {
+        let name = ContenderName(own.name)
+        guard checkSequenceNumber(name?.sequence, of: own), checkPermitCount(own) else { return nil }
+        guard let view = QueueView(queue, own: name, policy: policy, injectedBugs: injectedBugs) else {
+            // Another client deleted our znode, and the contenders behind it have moved up.
+            begin(.enter)
+            return nil
+        }
+        lastKnownPosition = view.summary
+        let isFirst = view.ahead == 0 || injectedBugs.assumesEveryHolderIsFirst && view.grantCondition == .now
+        if isFirst, !policy.isSemaphore { firstNode = name }
+        actions.append(.notifyPosition(own, view))
+        return view
+    }
+
+    /// Returns whether the caller wants to wait for the contenders ahead, and that wait can end.
+    mutating func checkWait(_ own: OwnNode, _ view: QueueView, in queue: QueueListing) -> Bool {
+        if onlyIfAvailable {
+            guard queue.contenders.prefix(view.ahead).areOnlyRenewing else {
+                leave(own, because: .unavailable)
+                return false
+            }
+            actions.append(.renewal(.limitWait))
+        }
+        guard let reason = view.unsatisfiableReason else {
+            unsatisfiableListings = 0
+            return true
+        }
+        // Retry a few times, because the blocking contender may have a short timeout or may not wait at all.
+        unsatisfiableListings += 1
+        let isFinal = unsatisfiableListings > Self.maximumUnsatisfiableListings
+        isFinal ? leave(own, because: .unsatisfiable(reason)) : retryLater(.list(own))
+        return false
+    }
+
+    /// Returns whether the path has the number of permits that the contender expects. A lock expects none.
+    private mutating func checkPermitCount(_ own: OwnNode) -> Bool {
+        guard let permits = policy.permits, parentPermits != permits else { return true }
+        if let found = parentPermits {
+            leave(own, because: .permitCountMismatch(found: found))
+        } else if let failure = parentReadFailure {
+            leave(own, because: .failed(failure, operation: "get"))
+        } else {
+            retryLater(.list(own))
+        }
+        return false
+    }
+}

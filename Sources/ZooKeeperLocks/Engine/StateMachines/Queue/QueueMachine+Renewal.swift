@@ -1,0 +1,48 @@
+import ZooKeeper
+
+/// Handles a path that is running out of sequence numbers. The session renews it; see ``PathRenewal``.
+extension QueueMachine {
+    /// Starts a renewal if the contender's number is high. If that number may also repeat, it does not order the queue, so
+    /// the contender leaves until the path is renewed.
+    ///
+    /// - Returns: Whether the contender stays in the queue.
+    mutating func checkSequenceNumber(_ number: SequenceNumber?, of own: OwnNode) -> Bool {
+        guard let number, number.needsRenewal else { return true }
+        if injectedBugs.trustsNegativeNumbers ? number.rawValue == .max : number.mayRepeat {
+            remove(own.name)
+            uuid = RandomUUID.successor(of: uuid)
+            awaitRenewal(czxid: own.czxid)
+            return false
+        }
+        actions.append(.renewal(.start(czxid: own.czxid)))
+        return true
+    }
+
+    mutating func handleRenewal(_ event: RenewalEvent) {
+        switch (phase, event) {
+        case (.entering, .required) where exitReason != nil, (.entering, .gateClosed) where exitReason != nil: finish()
+        case (.entering, .required): awaitRenewal(czxid: nil)
+        case (.entering, .gateClosed): expectsEmptyQueue ? retryAfterClosedGate(nil) : transition(to: .awaitingRenewal)
+        case (.awaitingRenewal, .blocked(let position)):
+            lastKnownPosition = position
+            if onlyIfAvailable { giveUp(.unavailable) }
+        case (.awaitingRenewal, .finished(step, .success)): begin(.enter)
+        case (.awaitingRenewal, .finished(step, .failure(let failure))): fail(failure, "create")
+        case (.waiting, .waitExpired), (.firstWaiter, .waitExpired): giveUp(.unavailable)
+        default: break
+        }
+    }
+
+    /// Enters again after the shortest back-off, with a listing that can open the gate.
+    mutating func retryAfterClosedGate(_ queue: QueueListing?) {
+        (expectsEmptyQueue, attempts, lastKnownPosition) = (false, 0, queue?.end ?? lastKnownPosition)
+        retryLater(.enter)
+    }
+
+    private mutating func awaitRenewal(czxid: Int64?) {
+        step += 1
+        expectsEmptyQueue = false
+        transition(to: .awaitingRenewal)
+        actions.append(.renewal(.awaitResult(czxid: czxid, step: step)))
+    }
+}
