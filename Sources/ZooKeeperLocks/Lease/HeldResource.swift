@@ -158,8 +158,9 @@ extension HeldResource {
     private func schedule(at instant: ContinuousClock.Instant, _ body: @escaping @Sendable (Self) -> Void) {
         let timer = TimerThread.shared.schedule(at: instant) { [weak self] in
             guard let self, !isReleased else { return }
+            withHoldState { $0.removeTimers(dueBy: instant) }
             body(self)
         }
-        if !withHoldState({ $0.addTimer(timer) }) { TimerThread.shared.cancel(timer) }
+        if !withHoldState({ $0.addTimer(timer, due: instant) }) { TimerThread.shared.cancel(timer) }
     }
 }

@@ -29,7 +29,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
     private var lossHandlers = SmallDictionary<Int, LossHandler>()
     private var releaseHandlers: [(key: Int, handler: @Sendable () -> Void)] = []
     private var lastKey = 0
-    private var timers: [TimerThread.ID] = []
+    private var timers: [(id: TimerThread.ID, due: ContinuousClock.Instant)] = []
     /// Set while the resource is held, until it is lost or released.
     var hold: ObservedHold?
     /// What the logger's metadata provider returned in the acquiring task, for messages from other threads.
@@ -128,16 +128,18 @@ struct HoldState<Event: HoldEvent>: Sendable {
         guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return Release(hold: hold) }
         defer { (streams, timers, releaseHandlers) = ([:], [], []) }
         return Release(
-            streams: Array(streams.values), timers: timers, handlers: releaseHandlers.map(\.handler), hold: hold)
+            streams: Array(streams.values), timers: timers.map(\.id), handlers: releaseHandlers.map(\.handler),
+            hold: hold)
     }
 
     /// Stores a timer so that the release cancels it. Returns `false` if the release has already happened.
-    mutating func addTimer(_ timer: TimerThread.ID) -> Bool {
-        // Progress reports can renew a timer indefinitely. One that is dropped here has no effect after the release.
-        if timers.count == 4 { timers.removeFirst() }
-        if !isReleased { timers.append(timer) }
+    mutating func addTimer(_ timer: TimerThread.ID, due: ContinuousClock.Instant) -> Bool {
+        if !isReleased { timers.append((timer, due)) }
         return !isReleased
     }
+
+    /// Forgets the timers that have fired, because progress reports can schedule further ones indefinitely.
+    mutating func removeTimers(dueBy instant: ContinuousClock.Instant) { timers.removeAll { $0.due <= instant } }
 }
 
 /// The progress of the work under a lease, including all nested scopes that joined it. The work can end long before the

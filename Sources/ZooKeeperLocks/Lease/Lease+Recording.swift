@@ -20,7 +20,7 @@ extension Lease {
         // The application's work has ended, so it is not at fault if the write outlasts the lease.
         _ = currentLoss(.ended)
         let outcome = Promise<Result<Value, LockError>?>()
-        // An expiry ends the write immediately, and must not overtake a success that is on its way to the caller.
+        // After a session expiry, keep waiting: the write ends immediately anyway, and may just have succeeded.
         let stopWaiting: @Sendable () -> Void = { [self] in
             if currentLoss() != .sessionExpired { outcome.resolve(nil) }
         }

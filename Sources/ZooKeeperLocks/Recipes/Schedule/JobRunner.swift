@@ -22,17 +22,13 @@ struct JobRunner {
     private var clock: ClockMonitor
     private var policy: JobPolicy
     private var timetables: TimetablePolicy
-    private let identity: JobIdentity
-    /// The holder in the record that this instance last read, or `nil` before the first read.
-    private var seenHolder: String?
-    private var hasReportedOtherJob: Bool = false
 
     init(_ job: ScheduledJob, origin: (file: String, line: Int), outlivesSchedule: Bool) {
         (self.job, self.origin, self.outlivesSchedule) = (job, origin, outlivesSchedule)
         (reporter, clock) = (JobReporter(job), ClockMonitor(job.options.clock))
         policy = JobPolicy(job.schedule, options: job.options, startingAt: clock.read().now)
         timetables = TimetablePolicy(job.schedule)
-        identity = JobIdentity(file: origin.file)
+
     }
 
     private var store: JobStore { job.ledger.store }
@@ -131,17 +127,7 @@ struct JobRunner {
         reporter.metrics.report(record, isPaused: control?.pause != nil)
         if let notice = timetables.compare(control?.timetable, record: record) { reporter.report(notice) }
         for notice in policy.takeNotices() { reporter.report(notice) }
-        reportOtherJob(in: record)
         return (decision, timetable, now)
-    }
-
-    /// Ignores the attempt that preceded this instance, because a deployment may have moved the job to another file.
-    private mutating func reportOtherJob(in record: JobRecord?) {
-        guard let seen = exchange(&seenHolder, with: record?.holder ?? ""), let record, record.holder != seen,
-            !hasReportedOtherJob, let other = identity.otherJob(in: record, for: .current(label: nil))
-        else { return }
-        hasReportedOtherJob = true
-        reporter.report(.sharedPath(own: identity.name, other: "\(other.name) on \(record.owner)"))
     }
 
     private mutating func readClock() -> Int64 {
@@ -177,7 +163,7 @@ struct JobRunner {
             let attempt: JobLedger.Attempt?
             do {
                 attempt = try await job.ledger.begin(
-                    period, of: identity, request: request, timetable: publishes ? timetable : nil, in: state, at: now,
+                    period, request: request, timetable: publishes ? timetable : nil, in: state, at: now,
                     checksClock: job.options.clock == nil, holding: lease)
             } catch let error as JobLedger.ClockError {
                 reporter.log(

@@ -7,8 +7,8 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 @Suite(.lightweight) struct SharedJobPathTests {
-    @Test(arguments: [(true, "A.swift", 1), (false, "B.swift", 1), (false, "A.swift", 0)])
-    func onlyAnotherJobAtThePathIsReported(sharesClient: Bool, file: String, warnings: Int) async throws {
+    @Test(arguments: [(true, "A.swift", 1), (false, "B.swift", 0), (false, "A.swift", 0)])
+    func onlyAnotherJobOfTheSameClientIsReported(sharesClient: Bool, file: String, warnings: Int) async throws {
         let fixture = JobFixture(at: january(5, 1))
         let configuration = MemoryEnsemble.testConfiguration.logging(to: fixture.log)
         let first = try await fixture.ensemble.connect(configuration)

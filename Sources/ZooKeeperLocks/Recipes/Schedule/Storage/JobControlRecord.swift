@@ -19,7 +19,7 @@ struct JobControlRecord: JobData {
         var reason: String?
     }
 
-    static let nodeName = "schedule-control"
+    static let nodeName: String = ChildName.jobControl
 
     private var format = Self.currentFormat
     var timetable: JobTimetable?

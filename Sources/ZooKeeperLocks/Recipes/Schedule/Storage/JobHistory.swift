@@ -2,7 +2,7 @@
 ///
 /// They have their own znode, because version 0.3.0 would drop them from the job's record.
 struct JobHistory: JobData {
-    static let nodeName = "schedule-history"
+    static let nodeName: String = ChildName.jobHistory
     static let capacity = 10
 
     private var format = Self.currentFormat

@@ -1,12 +1,10 @@
-/// Identifies the work of an attempt, so that two different jobs at one path can be reported. It never affects whether a
+/// Identifies the command of an attempt, so that two different jobs at one path can be reported. It never affects whether a
 /// job runs.
 package struct JobIdentity: Hashable, Sendable, Codable {
-    /// The name of the command, or the source file that runs an application's job.
+    /// The name of the command. An application of 0.8.0 stores its source file here.
     package let name: String
     /// A checksum of the command's arguments, or `nil` for an application. It is too short to reveal a secret in them.
     private let arguments: UInt16?
-
-    init(file: String) { (name, arguments) = (file.prefix(scalars: 128), nil) }
 
     package init(command: [String]) {
         name = String(command.first?.split(separator: "/").last ?? "").prefix(scalars: 128)
@@ -20,7 +18,7 @@ package struct JobIdentity: Hashable, Sendable, Codable {
     /// Returns the identity in `attempt` if that ran other work than `runner` does with this identity.
     func otherJob(in attempt: JobRecord, for runner: Owner) -> JobIdentity? {
         // An application and a command may share a job.
-        guard let other = attempt.job, (other.arguments == nil) == (arguments == nil) else { return nil }
+        guard let other = attempt.job, other.arguments != nil else { return nil }
         // One job can have other arguments on each machine. A common label allows that on one machine too.
         let hasCommonLabel = runner.label != name && runner.label != runner.host && runner.label == attempt.owner.label
         let comparesArguments = runner.host == attempt.owner.host && !hasCommonLabel

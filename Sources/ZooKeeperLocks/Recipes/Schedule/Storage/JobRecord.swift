@@ -16,7 +16,7 @@ struct JobRecord: JobData {
         var summary: String { "stopped by \(owner)" + (reason.isEmpty ? "" : ": \(reason)") }
     }
 
-    static let nodeName = "schedule"
+    static let nodeName: String = ChildName.jobRecord
     /// The value of `counted` that marks a period as stopped. Version 0.4.0 drops `stop` when it rewrites a record, but
     /// keeps this count, and concludes from it that no attempts are left.
     private static let stoppedCount = 1_000_000_000
