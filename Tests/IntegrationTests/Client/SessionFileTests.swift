@@ -62,13 +62,16 @@ import ZooKeeperTestKit
         }
     }
 
-    private func with(_ settings: TestServer.Configuration = .init(), _ body: (Scene) async throws -> Void) async throws
-    {
+    private func with(
+        _ settings: TestServer.Configuration = .init(), credentials: [Credential] = [],
+        _ body: (Scene) async throws -> Void
+    ) async throws {
         var settings = settings
         settings.additionalSettings["maxSessionTimeout"] = "600000"
         try await TestServer.with(settings) { server in
-            let configuration = server.clientConfiguration(behaviorVersion: testedBehavior).patient.with(
+            var configuration = server.clientConfiguration(behaviorVersion: testedBehavior).patient.with(
                 sessionTimeout: .seconds(600))
+            configuration.credentials = credentials
             try await ZooKeeperClient.with(configuration) { observer in
                 try await withDirectory {
                     try await body(
@@ -91,6 +94,23 @@ import ZooKeeperTestKit
                     try await scene.expectHeld()
                 }
                 try await scene.expectFreed()
+            }
+        }
+    }
+
+    @Test(arguments: [true, false]) func sessionIsClosedOnServersThatRequireACredential(hasCrashed: Bool) async throws {
+        var settings = TestServer.Configuration()
+        settings.additionalSettings = ["enforce.auth.enabled": "true", "enforce.auth.schemes": "digest"]
+        try await with(settings, credentials: [.digest(user: "shop", password: "example")]) { scene in
+            if hasCrashed { try await scene.abandonSession() }
+            try await ZooKeeperClient.with(scene.service()) { client in
+                guard !hasCrashed else { return try await scene.expectFreed() }
+                let lease = try await client.lock("/x").acquire()
+                await #expect(throws: ZooKeeperError.self) {
+                    try await client.authenticate(Credential(scheme: "unknown", data: [1]))
+                }
+                try await scene.expectFreed()
+                await lease.release()
             }
         }
     }

@@ -24,6 +24,8 @@ final class SessionFactory: Sendable {
         (self.client, self.directory, self.environment, self.log) = (client, directory, environment, log)
     }
 
+    var isInMemory: Bool { environment.isInMemory }
+
     func checkTransport() throws(ZooKeeperError) { try environment.checkTransport(client.configuration) }
 
     /// Creates a transport that uses the client's chroot, security settings and log.
@@ -69,14 +71,27 @@ final class SessionFactory: Sendable {
         }
     }
 
-    /// Creates a second handle for an existing session. The caller must end it.
-    func takeOver(
-        _ identity: SessionIdentity, at targets: [ServerTarget], timeout: Duration? = nil, observer: @escaping Observer
+    /// Creates a second handle for an existing session, which closes the session once it has connected.
+    private func takeOverAndClose(
+        _ identity: SessionIdentity, at targets: [ServerTarget], timeout: Duration? = nil, credentials: [Credential],
+        onEnd: (@Sendable (ZooKeeperError.Code) -> Void)? = nil
     ) throws(ZooKeeperError) -> Session {
         try Session(
             over: makeTransport(to: targets, identity: identity),
             timeout: timeout ?? client.configuration.sessionTimeout,
-            logger: client.logger, observer: observer)
+            credentials: credentials, logger: client.logger
+        ) { takeover, event in
+            switch event {
+            case .connected where credentials.isEmpty: takeover.end(.closed)
+            case .connected:
+                // Servers that require authentication reject a close that precedes the credentials. This request follows them.
+                takeover.submit(.exists(.root, watch: nil), deadline: .now + takeover.timeout) { _ in
+                    takeover.end(.closed)
+                }
+            case .ended(let code): onEnd?(code)
+            case .suspended, .shuttingDown: break
+            }
+        }
     }
 
     /// Takes a session over and closes it.
@@ -90,12 +105,8 @@ final class SessionFactory: Sendable {
         DetachedThread.start("zk-farewell") { [self] in
             opened.resolve(
                 Result { () throws(ZooKeeperError) in
-                    try takeOver(identity, at: targets, timeout: timeout) { takeover, event in
-                        switch event {
-                        case .connected: takeover.end(.closed)
-                        case .ended(let code): end.resolve(code)
-                        case .suspended, .shuttingDown: break
-                        }
+                    try takeOverAndClose(identity, at: targets, timeout: timeout, credentials: client.credentials) {
+                        end.resolve($0)
                     }
                 })
         }
@@ -115,9 +126,9 @@ final class SessionFactory: Sendable {
         let targets = session.targetsFromCurrentServer
         let opened = add(Entry(endsByItself: true))
         DetachedThread.start("zk-farewell") { [self] in
-            let takeover = try? takeOver(identity, at: targets) { takeover, event in
-                if case .connected = event { takeover.end(.closed) }
-            }
+            // Any other credential may be the rejected one. The servers accept every digest.
+            let digests = client.credentials.filter { $0.digestLogin != nil }
+            let takeover = try? takeOverAndClose(identity, at: targets, credentials: digests)
             opened.resolve(takeover)
             // Limit the second handle's lifetime, because closing the client waits for it.
             TimerThread.shared.schedule(at: .now + .seconds(4)) { [weak takeover] in takeover?.end(.requestTimedOut) }
