@@ -180,7 +180,7 @@ extension ZooKeeperClient.Configuration {
     }
 
     private static func version(_ key: ConfigKey, _ config: ConfigReader) throws -> ZooKeeperClient.BehaviorVersion? {
-        let text = config.string(forKey: key) ?? config.int(forKey: key)?.description
+        let text = try line(key, config) ?? config.int(forKey: key)?.description
         switch text?.lowercased() {
         case "v1", "1": return .v1
         case "v2", "2": return .v2
@@ -193,7 +193,7 @@ extension ZooKeeperClient.Configuration {
 
     private static func boolean(_ key: ConfigKey, _ config: ConfigReader) throws -> Bool? {
         let text =
-            config.string(forKey: key) ?? config.bool(forKey: key)?.description ?? config.int(forKey: key)?.description
+            try line(key, config) ?? config.bool(forKey: key)?.description ?? config.int(forKey: key)?.description
         switch text?.lowercased() {
         case "true", "yes", "on", "1": return true
         case "false", "no", "off", "0": return false
@@ -213,7 +213,7 @@ extension ZooKeeperClient.Configuration {
 
     private static func seconds(_ key: ConfigKey, _ config: ConfigReader) throws -> Duration? {
         let text =
-            config.string(forKey: key) ?? config.double(forKey: key)?.description
+            try line(key, config) ?? config.double(forKey: key)?.description
             ?? config.int(forKey: key)?.description
         guard let text else {
             guard hasValue(key, config) else { return nil }
@@ -239,7 +239,7 @@ extension ZooKeeperClient.Configuration {
     }
 
     private static func count(of unit: String, _ key: ConfigKey, _ config: ConfigReader) throws -> Int? {
-        let text = config.string(forKey: key) ?? config.int(forKey: key)?.description
+        let text = try line(key, config) ?? config.int(forKey: key)?.description
         guard text != nil || hasValue(key, config) else { return nil }
         guard let count = text.flatMap({ Int($0) }) else {
             throw invalidSetting("\(key) is not a whole number: set it to a number of \(unit)")
@@ -249,9 +249,16 @@ extension ZooKeeperClient.Configuration {
 
     /// A number is rejected instead of converted, because its original spelling, such as `007`, is lost.
     private static func string(_ key: ConfigKey, _ config: ConfigReader, isSecret: Bool = false) throws -> String? {
-        if let text = config.string(forKey: key, isSecret: isSecret) { return text }
+        if let text = try line(key, config, isSecret: isSecret) { return text }
         guard hasValue(key, config, isSecret: isSecret) else { return nil }
         throw invalidSetting("\(key) is not a string: put the value in quotes")
+    }
+
+    /// Returns a string value, or `nil` if the value is missing or has another type.
+    private static func line(_ key: ConfigKey, _ config: ConfigReader, isSecret: Bool = false) throws -> String? {
+        let text = config.string(forKey: key, isSecret: isSecret)
+        if let problem = text?.lineEndProblem { throw invalidSetting("\(key) \(problem)") }
+        return text
     }
 
     /// Returns whether `key` has a value of any type other than a string. A `ConfigReader` returns `nil` both for a

@@ -24,9 +24,14 @@ struct ConnectString: Hashable, Sendable {
             let shown = text.contains("@") ? "use host:port/chroot; pass the user and password as credentials" : reason
             return ZooKeeperError(.invalidConnectString, operation: "connect", detail: shown)
         }
+        if let problem = text.lineEndProblem {
+            throw ZooKeeperError(.invalidConnectString, operation: "connect", detail: "the connect string \(problem)")
+        }
         if let index = text.unicodeScalars.firstIndex(where: { $0.value < 0x20 || $0.value == 0x7F }) {
             let offset = text.utf8.distance(from: text.startIndex, to: index)
-            throw invalid("control character at byte \(offset) of '\(text.printable)'")
+            // Later lines may belong to other settings.
+            let start = String(text.unicodeScalars[...index])
+            throw invalid("control character at byte \(offset) of '\(start.printable)'")
         }
         if text.contains("://") {
             throw invalid("remove the scheme from '\(text.printable)': use host:port,host:port/chroot")

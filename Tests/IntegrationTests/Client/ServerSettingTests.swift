@@ -97,4 +97,17 @@ import ZooKeeperTestKit
         await client.close()
         return error
     }
+
+    @Test func loweredTimeoutIsLogged() async throws {
+        var settings = TestServer.Configuration()
+        settings.additionalSettings["maxSessionTimeout"] = "60000"
+        try await TestServer.with(settings) { server in
+            let lines = Recorder<String>()
+            let configuration = server.clientConfiguration(behaviorVersion: testedBehavior).patient
+            try await ZooKeeperClient.with(configuration.with(sessionTimeout: .seconds(600)).logging(to: lines)) { _ in
+            }
+            await flushLog()
+            #expect(lines.all.contains { $0.contains("lowered the session timeout from 600000 ms to 60000 ms") })
+        }
+    }
 }

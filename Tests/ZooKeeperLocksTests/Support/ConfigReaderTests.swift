@@ -30,6 +30,20 @@ import ZooKeeper
         #expect(few.credentials.isEmpty && !few.followsReconfiguration && few.maximumWaitingCalls == nil)
     }
 
+    @Test(arguments: [
+        "SERVERS", "SESSION_TIMEOUT", "SESSION_FILE", "TRANSPORT", "USER", "PASSWORD", "TLS_CA", "TLS_ENABLED",
+        "SASL_MECHANISM", "WAITING_LIMIT", "BEHAVIOR_VERSION",
+    ])
+    func windowsLineEndsAreNamedWithoutQuotingLaterLines(name: String) {
+        var variables = ["ZOOKEEPER_SERVERS": "127.0.0.1:1"]
+        variables["ZOOKEEPER_" + name] = "1\r\nDATABASE_PASSWORD=sesame\r\n"
+        let error = #expect(throws: ZooKeeperError.self) {
+            let configuration = try read(variables)
+            if name == "SERVERS" { _ = try ZooKeeperClient(configuration) }
+        }
+        #expect(error?.detail.contains("CRLF") == true && error?.detail.contains("sesame") == false)
+    }
+
     @Test func behaviorVersionIsReadAndAnUnknownOneIsRejected() throws {
         #expect(try read(["ZOOKEEPER_SERVERS": "zk1"]).behaviorVersion == .v1)
         #expect(try read(["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_BEHAVIOR_VERSION": "v2"]).behaviorVersion == .v2)

@@ -22,11 +22,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func loweredTimeoutIsNamed() async throws {
+    @Test func loweredTimeoutIsNotLoggedInMemory() async throws {
         let lines = Recorder<String>()
         let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600)).logging(to: lines)
         try await MemoryEnsemble(tickTime: .seconds(3)).with(configuration) { _ in }
         await flushLog()
-        #expect(lines.all.contains { $0.contains("lowered the session timeout from 600000 ms to 60000 ms") })
+        #expect(!lines.all.contains { $0.contains("maxSessionTimeout") })
     }
 }

@@ -23,7 +23,7 @@ struct ClientEnvironment: Sendable {
     var createRoot: RootCreator? = { configuration throws(ZooKeeperError) in
         try await ZooKeeperClient.createRoot(configuration)
     }
-    /// Such a client does not log its settings, and ignores its session file.
+    /// Such a client does not log its settings or a lowered session timeout, and ignores its session file.
     var isInMemory = false
 
     /// Returns an environment whose transports need no addresses, so the hosts in `servers` need not exist.

@@ -2,6 +2,9 @@ import Logging
 import _ZooKeeperMutex
 
 /// Keeps a client's list of servers and their addresses up to date, and passes them to its sessions.
+///
+/// All names are resolved concurrently, so that a slow one does not delay a connection, and repeatedly, because servers can
+/// move. A result never ends a connection, and a failed lookup keeps the name's previous addresses.
 final class ServerDirectory: Sendable {
     enum ProbePurpose: Sendable { case failover, rejection }
 

@@ -203,7 +203,7 @@ final class SessionKeeper: Sendable {
                         "zookeeper.timeout.agreed": "\(session.timeout)",
                     ])
             }
-            if epoch == 1, let note = configuration.note(onLoweredTimeout: session.timeout) {
+            if epoch == 1, !factory.isInMemory, let note = configuration.note(onLoweredTimeout: session.timeout) {
                 status.logger.report(session.timeout * 2 < configuration.sessionTimeout ? .warning : .notice, "\(note)")
             }
             post(.connected(session), of: attempt)
