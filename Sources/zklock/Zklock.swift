@@ -2,6 +2,7 @@ import ArgumentParser
 import Glibc
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperProcessControl
 import _ZooKeeperToolArguments
 
 @main
@@ -87,6 +88,8 @@ struct Zklock: ParsableCommand {
     ///   terminating zklock immediately.
     static func runAsync(cleansUp: Bool = false, _ body: sending @escaping @concurrent () async throws -> Void) -> Never
     {
+        // If a reader such as `head` closes the pipe early, zklock must survive long enough to delete its znodes.
+        if cleansUp { SignalPipe.ignoreOutputSignals() }
         let task = Task {
             do {
                 try await body()

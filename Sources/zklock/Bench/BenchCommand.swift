@@ -55,8 +55,6 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
     }
 
     func run() async throws {
-        // If a reader such as `head` closes the pipe early, zklock must survive long enough to delete its znodes.
-        signal(SIGPIPE, SIG_IGN)
         let configuration = try connection.configuration()
         var clients: [ZooKeeperClient] = []
         var error: (any Error)?

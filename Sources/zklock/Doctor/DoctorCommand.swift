@@ -2,6 +2,7 @@ import ArgumentParser
 import Glibc
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperProcessControl
 import _ZooKeeperToolArguments
 
 struct DoctorCommand: AsyncParsableCommand {
@@ -41,6 +42,8 @@ struct DoctorCommand: AsyncParsableCommand {
     var path: NodePath?
 
     func run() async throws {
+        // The test lock must be released even if the reader of the output has exited.
+        SignalPipe.ignoreOutputSignals()
         var configuration = try connection.configuration(isQuiet: true)
         connection.warnAboutEmptyServerVariable()
         configuration.connectTimeout = .seconds(5)
@@ -258,7 +261,7 @@ struct DoctorCommand: AsyncParsableCommand {
 
     private func checkLock(_ client: ZooKeeperClient, _ findings: inout Findings) async {
         let root = path ?? NodePath.doctor
-        let lockPath = root.appending(unchecked: "doctor-\(getpid())")
+        let lockPath = root.appending(unchecked: "\(ChildName.doctorPrefix)\(getpid())")
         do {
             var options = DistributedLock.Options()
             options.label = "zklock doctor"

@@ -12,7 +12,8 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             All clients of a path must use the same count. During a rolling upgrade, new clients specify both counts \
             (zklock run --permits 7 --replacing 3), and the previous count stays in effect. Once the last old client \
             has exited, run this command to switch to the new count. It waits in the queue like a contender that \
-            requests all permits or all stripes. Clients that specify only another count fail from then on.
+            requests all permits or all stripes, so it delays all later calls until the current holders have finished. Clients \
+            that specify only another count fail after the change.
 
             While a lower count is being deployed, the new clients reserve the difference. To roll that back, stop the new \
             clients, and run this command with the previous count.
@@ -22,6 +23,9 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             the command fails or times out, its changes remain, and you can run it again for the rest. If the semaphores \
             have different limits, select one with --replacing: `--permits 7 --replacing 7` abandons an update from 7, and \
             `--permits 7 --replacing 3` also raises those that have always had 3.
+
+            --recursive delays the calls of a busy semaphore for at most 2s at first. It then waits outside the queue until \
+            the current holders have finished, and tries again. If holds keep overlapping, it announces longer waits.
 
             If the wait times out, that path is unchanged and the exit status is 124. The timeout includes connecting to a \
             server, which is allowed at least 2s and at most 10s. If no server responds, the exit status is 125.
@@ -99,6 +103,13 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         // A change waits for all holders unless the count already matches, so inside the lock it must not wait.
         let mustNotWait = timeout == nil ? await NestedLock.isHeldByEnclosingRun(on: path, client) : false
         let timeout = mustNotWait ? .zero : timeout
+        let notice = Task { [path] in
+            try await Task.sleep(for: RecursiveChange.firstWait)
+            guard try await !client.queue(of: path).entries.isEmpty else { return }
+            Zklock.printMessage(
+                "waiting for the holders of \(path), which delays all later calls; --timeout limits that")
+        }
+        defer { notice.cancel() }
         do throws(LockError) {
             if let permits {
                 if try await client.resizeSemaphore(path.string, to: permits, timeout: timeout) == .created {

@@ -21,9 +21,11 @@ struct RecursiveChange: Sendable {
 
     /// Each change delays its semaphore's later contenders, and sends several writes.
     private static let maximumConcurrentChanges: Int = 32
-    /// How long each pass waits for one semaphore. The first is short, so that a few long holders do not delay all other
-    /// semaphores. Later passes also find those that clients were creating as the change began.
-    private static let passLimits: [Duration?] = [.seconds(2), nil, nil]
+    /// How long the change first stays in a semaphore's queue, where it delays all later calls.
+    static let firstWait: Duration = .seconds(2)
+    /// The first pass makes one attempt for each semaphore, so that a few long holders do not delay all other semaphores.
+    /// Later passes also find those that clients were creating as the change began.
+    private static let passCount: Int = 3
 
     let path: NodePath
     let permits: Int
@@ -43,6 +45,7 @@ struct RecursiveChange: Sendable {
         }
         var progress = Progress(found: contents.semaphores.filter { $0.path != path })
         try check(contents, foundAny: !progress.found.isEmpty)
+        warnAboutDifferentCounts(progress.found)
         let alreadyThere = progress.found.count { $0.permits == permits && !needsChange($0) }
         if isDryRun {
             pending(progress).forEach(report)
@@ -100,13 +103,14 @@ struct RecursiveChange: Sendable {
     }
 
     private func runPasses(_ progress: inout Progress) async throws {
-        for (pass, limit) in Self.passLimits.enumerated() {
+        for pass in 0..<Self.passCount {
             let busy = pending(progress).filter { progress.failures[$0.path]?.isTimeout == true }
             if pass == 1, timeout != .zero, let first = busy.first {
                 Zklock.printMessage(
-                    "waiting for the holders of \(first.path)" + (busy.count > 1 ? " and \(busy.count - 1) more" : ""))
+                    "waiting for the holders of \(first.path)" + (busy.count > 1 ? " and \(busy.count - 1) more" : "")
+                        + " without delaying other calls")
             }
-            for attempt in await change(pending(progress), waitingAtMost: limit) {
+            for attempt in await change(pending(progress), repeats: pass > 0) {
                 if case .success(.changed) = attempt.result { progress.changed.insert(attempt.semaphore.path) }
                 if case .failure(let error) = attempt.result { progress.failures[attempt.semaphore.path] = error }
             }
@@ -147,6 +151,7 @@ struct RecursiveChange: Sendable {
     }
 
     private var deadline: ContinuousClock.Instant? { timeout.flatMap { $0 > .zero ? start + $0 : nil } }
+    private var remainingTime: Duration { deadline.map { max(.milliseconds(1), $0 - .now) } ?? .seconds(Int32.max) }
     private var hasExpired: Bool { deadline.map { .now >= $0 } ?? false }
 
     private func needsChange(_ semaphore: SemaphoreTree.Member) -> Bool {
@@ -154,14 +159,14 @@ struct RecursiveChange: Sendable {
             ? semaphore.reserved > 0 : semaphore.permits == previous ?? semaphore.permits
     }
 
-    private func change(_ semaphores: [SemaphoreTree.Member], waitingAtMost limit: Duration?) async -> [Attempt] {
+    private func change(_ semaphores: [SemaphoreTree.Member], repeats: Bool) async -> [Attempt] {
         await withTaskGroup(of: Attempt.self) { group in
             var (rest, attempts, running) = (semaphores[...], [Attempt](), 0)
             while true {
                 while running < Self.maximumConcurrentChanges, !hasExpired, !Task.isCancelled,
                     let next = rest.popFirst()
                 {
-                    group.addTask { await change(next, waitingAtMost: limit) }
+                    group.addTask { await change(next, repeats: repeats) }
                     running += 1
                 }
                 guard let attempt = await group.next() else { return attempts }
@@ -172,17 +177,49 @@ struct RecursiveChange: Sendable {
         }
     }
 
-    private func change(_ semaphore: SemaphoreTree.Member, waitingAtMost limit: Duration?) async -> Attempt {
-        let remaining = timeout.map { $0 == .zero ? $0 : max(.milliseconds(1), start + $0 - .now) }
-        let isNested = await NestedLock.isHeldByEnclosingRun(on: semaphore.path, client)
+    private func change(_ semaphore: SemaphoreTree.Member, repeats: Bool) async -> Attempt {
+        if await NestedLock.isHeldByEnclosingRun(on: semaphore.path, client) || timeout == .zero {
+            return await attempt(semaphore, waitingAtMost: .zero)
+        }
+        var limit = Self.firstWait
+        while true {
+            if repeats { await waitForHolders(of: semaphore.path) }
+            let attempt = await attempt(semaphore, waitingAtMost: min(limit, remainingTime))
+            guard repeats, !hasExpired, case .failure(.timedOut) = attempt.result else { return attempt }
+            // Holds that overlap can end together only during a wait that is longer than they are.
+            limit *= 4
+            Zklock.printMessage(
+                "\(semaphore.path) stays busy, so the next attempt delays its calls for up to \(limit.brief)")
+        }
+    }
+
+    /// Waits outside the queue until the current holders have left.
+    private func waitForHolders(of path: NodePath) async {
+        let queue = try? await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
+            try await client.queue(of: path)
+        }
+        for holder in queue?.holders ?? [] where !holder.isPermitReserve && !hasExpired {
+            _ = await client.waitUntilDeleted(holder, within: remainingTime)
+        }
+    }
+
+    private func attempt(_ semaphore: SemaphoreTree.Member, waitingAtMost limit: Duration) async -> Attempt {
         do {
             let outcome = try await client.resizeSemaphore(
-                semaphore.path.string, to: permits, from: semaphore.permits,
-                timeout: isNested ? .zero : [limit, remaining].compactMap(\.self).min())
+                semaphore.path.string, to: permits, from: semaphore.permits, timeout: limit)
             return Attempt(semaphore: semaphore, result: .success(outcome))
         } catch {
             return Attempt(semaphore: semaphore, result: .failure(error))
         }
+    }
+
+    private func warnAboutDifferentCounts(_ semaphores: [SemaphoreTree.Member]) {
+        let counts = Set(semaphores.map(\.permits)).subtracting([permits]).sorted()
+        guard previous == nil, counts.count > 1 else { return }
+        let list = counts.prefix(10).map { "\($0)" }.joined(separator: ", ")
+        Zklock.printMessage(
+            "warning: the semaphores under \(path) have different counts (\(list)), and all of them get \(permits); "
+                + "--replacing selects those with one count")
     }
 
     private func report(_ semaphore: SemaphoreTree.Member) {

@@ -13,6 +13,8 @@ struct BreakCommand: AsyncParsableCommand {
             of another client that has acquired it in the meantime. A `zklock run` whose lock is broken stops its \
             command. Other applications notice when they check the lock.
 
+            A removed waiter rejoins at the end of the queue. Stop its process, or see `zklock revoke --token`.
+
             Examples:
               zklock break /locks/deploy --token 4294967312
               zklock break /locks/deploy --token 4294967312 --grace 30s
@@ -52,10 +54,21 @@ struct BreakCommand: AsyncParsableCommand {
     }
 
     private func `break`(_ client: ZooKeeperClient) async throws -> String {
-        let lock = try DistributedLock(path, client: client)
-        guard let entry = try await lock.break(token: token, after: grace) else {
-            return "the contender with token \(token) left the queue by itself"
+        var queue = try await client.queue(of: path)
+        guard let entry = queue.entry(with: token) else {
+            try await HeldItem.reject(at: queue, client)
+            await HeldKeys.report(under: queue, client)
+            throw LockError.noContender(path, token: token, holder: queue.holder)
         }
-        return "deleted \(entry.node): \(QueueText.describe(entry)) has lost \(path)"
+        let hasLeft = "the contender with token \(token) left the queue by itself"
+        if grace > .zero {
+            if await client.waitUntilDeleted(entry, within: grace) { return hasLeft }
+            queue = (try? await client.queue(of: path)) ?? queue
+        }
+        guard try await client.break(entry) else { return hasLeft }
+        let deleted = "deleted \(entry.node): \(QueueText.describe(entry))"
+        guard queue.waiting.contains(where: { $0.node == entry.node }) else { return "\(deleted) has lost \(path)" }
+        return "\(deleted) was waiting for \(path), and can rejoin the queue with a new token; "
+            + "stop its process, or use zklock revoke --token to ask it to release the lock when it is granted"
     }
 }

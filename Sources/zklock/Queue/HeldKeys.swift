@@ -13,10 +13,14 @@ enum HeldKeys {
         queue.entries.isEmpty ? queue.others.filter { !QueueSnapshot.jobNodeNames.contains($0) } : []
     }
 
-    /// Prints a message to standard error if keys are held, or may be.
+    /// Prints a message to standard error if keys or items are held, or may be.
     ///
     /// - Returns: Whether it printed a message.
     @discardableResult static func report(under queue: QueueSnapshot, _ client: ZooKeeperClient) async -> Bool {
+        if let item = await HeldItem.description(at: queue, client) {
+            Zklock.printMessage("\(item): check it with zklock ls --claims")
+            return true
+        }
         let names = candidates(in: queue)
         guard !names.isEmpty else { return false }
         let paths = names.prefix(maximumChecks).compactMap { try? queue.path.appending($0) }

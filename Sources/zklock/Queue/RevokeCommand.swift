@@ -12,7 +12,7 @@ struct RevokeCommand: AsyncParsableCommand {
             SIGTERM to its command and holds the lock until the command exits. An application that uses this library \
             receives an event. The leader of an election resigns if it runs in `election.service` without a lease, or \
             has a revocationGracePeriod. Locks held through other libraries cannot be revoked, except for Curator locks that \
-            were made revocable.
+            were made revocable. A waiter receives the request when it acquires the lock.
 
             Exit status: 0 if the lock is free, or if the request was sent (and, with --wait, the holder released the \
             lock); 124 if the holder did not release the lock in time; 125 if the request cannot be sent.
@@ -61,8 +61,9 @@ struct RevokeCommand: AsyncParsableCommand {
         let lock = try DistributedLock(path, client: client)
         let target = try await lock.revoke(token: token, reason: reason)
         guard let target else {
-            if let queue = try? await client.queue(of: path), await HeldKeys.report(under: queue, client) {
-                return ("\(path): nothing was revoked", nil)
+            if let queue = try? await client.queue(of: path) {
+                try await HeldItem.reject(at: queue, client)
+                if await HeldKeys.report(under: queue, client) { return ("\(path): nothing was revoked", nil) }
             }
             return ("\(path): the lock is free, or has just been released", nil)
         }

@@ -20,7 +20,8 @@ import ZooKeeperLocks
             try await zklock.check(
                 "change --recursive --permits 7 /t", prints: "/t/eu/b: 7 (4 reserved) -> 7", "2 changed")
             try await zklock.check("change --permits 20 /t/large", prints: "created")
-            try await zklock.check("change --recursive --dry-run --permits 3 /t", prints: "3 to change")
+            try await zklock.check(
+                "change --recursive --dry-run --permits 3 /t", prints: "3 to change", "different counts (7, 20)")
             try await use("a", "eu/b", permits: 7, client)
             try await zklock.check("change --recursive --permits 3 --replacing 7 /t", prints: "2 changed", "1 left")
             try await use("new", permits: 3, replacing: 7, client)
@@ -54,6 +55,32 @@ import ZooKeeperLocks
             try await zklock.check("change --recursive --permits 3 --replacing 7 /t/idle", prints: "created /t/idle")
             try await use("idle", permits: 7, client)
             #expect(try await zklock.check("change --permits 3 /t/idle").error == "")
+        }
+    }
+
+    @Test func tenantWithALongHolderKeepsGettingPermits() async throws {
+        try await withZklock { zklock, client in
+            let semaphore = try client.semaphore("/t/a", permits: 3, replacing: 7)
+            let lease = try await semaphore.acquire()
+            let useAndRelease: Zklock.Reaction = { _ in
+                await #expect(throws: Never.self) {
+                    for _ in 0..<50 { try await semaphore.withPermits(1, timeout: .seconds(30)) { _ in } }
+                }
+                await lease.release()
+            }
+            let ended = try await zklock.run(
+                ["change", "--recursive", "--permits", "3", "/t"], onError: ["waiting for the holders": useAndRelease])
+            #expect(ended.status == 0 && ended.error.contains("delay"), "\(ended)")
+        }
+    }
+
+    @Test func changeFinishesAfterItsReaderHasExited() async throws {
+        try await withZklock { zklock, client in
+            try await client.changePermits(of: "/t/a", to: 7)
+            // `yes` ends when the reader has closed the pipe.
+            let script = "(yes; exec env --default-signal=PIPE \"$0\" change --recursive --permits 3 /t 2>&1) | true"
+            _ = try await zklock.run(["run", "/other", "--", "sh", "-c", script, zklock.path])
+            try await use("a", permits: 3, client)
         }
     }
 }

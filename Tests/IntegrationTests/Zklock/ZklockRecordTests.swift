@@ -17,6 +17,11 @@ import ZooKeeperLocks
                 #expect(one.output.split(separator: "\n").count == 1)
             }
             try await zklock.check("ls --claims --key b /rows", prints: "found no held")
+            for command in ["revoke", "break --token 1"] {
+                try await zklock.check("\(command) --key eu/7 /rows", status: 125, prints: "batch claim", "worker-3")
+            }
+            try await zklock.check("revoke --key a /rows", prints: "is free")
+            try await zklock.check("test --key eu/7 /rows", status: 1, prints: "batch claim")
             try await zklock.check("test /rows", status: 1, prints: "ls --claims")
             #expect(try await !zklock.check("usage --json /rows", prints: #""items":3"#).output.contains("attempts"))
             #expect(try await zklock.check("ls --json").output == "")

@@ -72,3 +72,8 @@ package struct SemaphoreTree: Sendable {
         return isCreated
     }
 }
+
+extension QueueEntry {
+    /// Whether the entry stands for reserved permits, which only a change of the semaphore frees.
+    package var isPermitReserve: Bool { ContenderName(String(node.name)).map(PermitReserve.isReserveNode) ?? false }
+}
