@@ -153,6 +153,7 @@ struct ConnectionOptions: ParsableArguments {
     /// Call this only once, since the file may be a pipe.
     func credential() throws -> Credential? {
         if let file = authFile ?? Environment["ZKLOCK_AUTH_FILE"] {
+            if let problem = file.lineEndProblem { throw ValidationError("the name of the auth file \(problem)") }
             guard let bytes = SavedText.bytes(ofFile: file) else {
                 throw ValidationError("cannot read the auth file \(file): \(String(cString: strerror(errno)))")
             }

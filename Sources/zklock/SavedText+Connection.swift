@@ -75,6 +75,8 @@ struct ServerList {
         guard !rest[..<root].contains("@") else {
             throw ValidationError("\(source): remove the user and password, and use ZKLOCK_AUTH or --auth-file")
         }
+        // A list may have one host on each line, but only another setting contains an equals sign.
+        if rest.contains("="), let problem = rest.lineEndProblem { throw ValidationError("\(source) \(problem)") }
         let hosts = rest[..<root].unicodeScalars.split { $0 == "," || $0 == ";" || $0.isBlank }
         let chroot = rest[root...].trimmed
         text = hosts.map { Substring($0).withDefaultPort(before: chroot[...]) }.joined(separator: ",") + chroot

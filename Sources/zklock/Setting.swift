@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import ZooKeeper
 
 /// The value of an option or an environment variable, together with its source for use in error messages.
 struct Setting {
@@ -34,12 +35,13 @@ struct Setting {
         }
     }
 
-    /// - Throws: `ValidationError` if the value is empty, or is PEM text, which a later message would reveal.
+    /// - Throws: `ValidationError` if the value is empty, or has PEM text or further lines, which a later message would reveal.
     func fileName() throws -> String {
         guard !bytes.isEmpty else { throw ValidationError("\(source) is empty: specify a file") }
         guard !text.contains("-----BEGIN") else {
             throw ValidationError("\(source) contains PEM text: save it in a file, and specify the file's path")
         }
+        if let problem = text.lineEndProblem { throw ValidationError("\(source) \(problem)") }
         return text
     }
 

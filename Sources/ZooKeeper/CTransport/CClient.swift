@@ -53,6 +53,11 @@ package struct CClient: @unchecked Sendable {
         if isAnotherLinked, !prefersOwnSymbols { names.reverse() }
         if let chosen = getenv("ZOOKEEPER_C_CLIENT"), chosen.pointee != 0 { names = [String(cString: chosen)] }
 
+        if let problem = names[0].lineEndProblem {
+            return .failure(
+                ZooKeeperError(.libraryMissing, operation: "connect", detail: "ZOOKEEPER_C_CLIENT \(problem)"))
+        }
+
         var reasons: [String] = []
         for name in names {
             do {

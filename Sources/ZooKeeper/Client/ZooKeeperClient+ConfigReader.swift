@@ -57,6 +57,7 @@ extension ZooKeeperClient.Configuration {
     ///
     /// - Throws: ``ZooKeeperError`` with the code `invalidArgument` if a value cannot be parsed or the settings conflict.
     public init(servers: String, config: ConfigReader, defaultBehaviorVersion: ZooKeeperClient.BehaviorVersion) throws {
+        if let problem = servers.lineEndProblem { throw Self.invalidSetting("servers \(problem)") }
         self.init(servers: servers, behaviorVersion: defaultBehaviorVersion)
         behaviorVersion = try Self.version("behavior.version", config) ?? behaviorVersion
         followsReconfiguration = try Self.boolean("follow.reconfiguration", config) ?? followsReconfiguration

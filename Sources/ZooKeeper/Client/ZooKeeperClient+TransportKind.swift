@@ -39,7 +39,8 @@ extension ZooKeeperClient.TransportKind {
         if let kind = [Self.cClient, .nio].first(where: { $0.description == name.lowercased() }) { return kind }
         throw ZooKeeperError(
             .invalidArgument, operation: "configure",
-            detail: "'\(name.sanitized)' is not a valid \(setting): set it to c or nio")
+            detail: name.lineEndProblem.map { "\(setting) \($0)" }
+                ?? "'\(name.sanitized)' is not a valid \(setting): set it to c or nio")
     }
 
     /// Returns the transport that `ZOOKEEPER_TRANSPORT` selects, or `nil` if the variable is unset or empty.

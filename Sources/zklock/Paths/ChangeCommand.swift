@@ -25,7 +25,8 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             `--permits 7 --replacing 3` also raises those that have always had 3.
 
             --recursive delays the calls of a busy semaphore for at most 2s at first. It then waits outside the queue until \
-            the current holders have finished, and tries again. If holds keep overlapping, it announces longer waits.
+            the current holders have finished, and tries again. If there are new holders, it prints how long it may \
+            delay the calls. With --timeout, it stays in the queue instead, and can delay them until that timeout.
 
             If the wait times out, that path is unchanged and the exit status is 124. The timeout includes connecting to a \
             server, which is allowed at least 2s and at most 10s. If no server responds, the exit status is 125.

@@ -108,7 +108,9 @@ struct RecursiveChange: Sendable {
             if pass == 1, timeout != .zero, let first = busy.first {
                 Zklock.printMessage(
                     "waiting for the holders of \(first.path)" + (busy.count > 1 ? " and \(busy.count - 1) more" : "")
-                        + " without delaying other calls")
+                        + (remainingTime.map {
+                            ", which delays their other calls for up to \($0.brief); omit --timeout to wait outside the queue"
+                        } ?? " without delaying other calls"))
             }
             for attempt in await change(pending(progress), repeats: pass > 0) {
                 if case .success(.changed) = attempt.result { progress.changed.insert(attempt.semaphore.path) }
@@ -151,7 +153,7 @@ struct RecursiveChange: Sendable {
     }
 
     private var deadline: ContinuousClock.Instant? { timeout.flatMap { $0 > .zero ? start + $0 : nil } }
-    private var remainingTime: Duration { deadline.map { max(.milliseconds(1), $0 - .now) } ?? .seconds(Int32.max) }
+    private var remainingTime: Duration? { deadline.map { max(.milliseconds(1), $0 - .now) } ?? timeout }
     private var hasExpired: Bool { deadline.map { .now >= $0 } ?? false }
 
     private func needsChange(_ semaphore: SemaphoreTree.Member) -> Bool {
@@ -178,29 +180,29 @@ struct RecursiveChange: Sendable {
     }
 
     private func change(_ semaphore: SemaphoreTree.Member, repeats: Bool) async -> Attempt {
-        if await NestedLock.isHeldByEnclosingRun(on: semaphore.path, client) || timeout == .zero {
-            return await attempt(semaphore, waitingAtMost: .zero)
+        let isNested = await NestedLock.isHeldByEnclosingRun(on: semaphore.path, client)
+        if let limit = [isNested ? .zero : remainingTime, repeats ? nil : Self.firstWait].compactMap(\.self).min() {
+            return await attempt(semaphore, waitingAtMost: limit)
         }
-        var limit = Self.firstWait
+        let begin = ContinuousClock.now
         while true {
-            if repeats { await waitForHolders(of: semaphore.path) }
-            let attempt = await attempt(semaphore, waitingAtMost: min(limit, remainingTime))
-            guard repeats, !hasExpired, case .failure(.timedOut) = attempt.result else { return attempt }
-            // Holds that overlap can end together only during a wait that is longer than they are.
-            limit *= 4
-            Zklock.printMessage(
-                "\(semaphore.path) stays busy, so the next attempt delays its calls for up to \(limit.brief)")
+            // Without a deadline, there is time to let the current holders finish before delaying any call.
+            for holder in await holders(of: semaphore.path) {
+                _ = await client.waitUntilDeleted(holder, within: .seconds(Int32.max))
+            }
+            // If holds overlap, the change succeeds only by delaying new calls for as long as one hold lasts.
+            let limit = Self.firstWait + (.now - begin) * 2
+            if await !holders(of: semaphore.path).isEmpty {
+                Zklock.printMessage(
+                    "\(semaphore.path) has new holders, so the change delays its calls for up to \(limit.brief)")
+            }
+            let attempt = await attempt(semaphore, waitingAtMost: limit)
+            guard case .failure(.timedOut) = attempt.result else { return attempt }
         }
     }
 
-    /// Waits outside the queue until the current holders have left.
-    private func waitForHolders(of path: NodePath) async {
-        let queue = try? await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
-            try await client.queue(of: path)
-        }
-        for holder in queue?.holders ?? [] where !holder.isPermitReserve && !hasExpired {
-            _ = await client.waitUntilDeleted(holder, within: remainingTime)
-        }
+    private func holders(of path: NodePath) async -> [QueueEntry] {
+        (try? await client.queue(of: path))?.holders.filter { !$0.isPermitReserve } ?? []
     }
 
     private func attempt(_ semaphore: SemaphoreTree.Member, waitingAtMost limit: Duration) async -> Attempt {

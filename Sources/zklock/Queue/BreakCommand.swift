@@ -69,6 +69,6 @@ struct BreakCommand: AsyncParsableCommand {
         let deleted = "deleted \(entry.node): \(QueueText.describe(entry))"
         guard queue.waiting.contains(where: { $0.node == entry.node }) else { return "\(deleted) has lost \(path)" }
         return "\(deleted) was waiting for \(path), and can rejoin the queue with a new token; "
-            + "stop its process, or use zklock revoke --token to ask it to release the lock when it is granted"
+            + "stop its process, or pass its new token from zklock ls to zklock revoke, which takes effect at its grant"
     }
 }

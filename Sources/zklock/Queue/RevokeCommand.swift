@@ -59,13 +59,29 @@ struct RevokeCommand: AsyncParsableCommand {
 
     private func revoke(_ client: ZooKeeperClient) async throws -> (String, ExitStatus?) {
         let lock = try DistributedLock(path, client: client)
-        let target = try await lock.revoke(token: token, reason: reason)
-        guard let target else {
-            if let queue = try? await client.queue(of: path) {
+        let target: QueueEntry?
+        do throws(LockError) {
+            target = try await lock.revoke(token: token, reason: reason)
+        } catch {
+            if case .noContender(_, _, nil) = error { _ = try await explainEmptyQueue(client) }
+            throw error
+
+            /// Reports the items or keys that are held although the path has no contender, and returns whether there are any.
+            private func explainEmptyQueue(_ client: ZooKeeperClient) async throws -> Bool {
+                guard let queue = try? await client.queue(of: path) else { return false }
                 try await HeldItem.reject(at: queue, client)
-                if await HeldKeys.report(under: queue, client) { return ("\(path): nothing was revoked", nil) }
+                return await HeldKeys.report(under: queue, client)
             }
+        }
+        guard let target else {
+            if try await explainEmptyQueue(client) { return ("\(path): nothing was revoked", nil) }
             return ("\(path): the lock is free, or has just been released", nil)
+        }
+        guard !target.isPermitReserve else {
+            return (
+                "\(path): token \(target.fencingToken) belongs to reserved permits, which stay until you run zklock change",
+                wait > .zero ? .notObtained : nil
+            )
         }
         let contender = "\(QueueText.describe(target)), token \(target.fencingToken),"
         guard wait > .zero else { return ("\(path): \(contender) was asked to release the lock", nil) }

@@ -137,4 +137,13 @@ import ZooKeeperLocks
             }
         }
     }
+
+    @Test(arguments: ["ZKLOCK_SERVERS", "ZKLOCK_AUTH_FILE", "ZKLOCK_SASL_FILE", "ZKLOCK_TLS_CA", "ZOOKEEPER_TRANSPORT"])
+    func laterLinesOfAVariableAreNotQuoted(name: String) async throws {
+        try await withZklock { zklock, _ in
+            let variable = "\(name)=127.0.0.1:1\r\nZKLOCK_AUTH=shop:sesame\r\n"
+            let ended = try await zklock.run(["run", "/x", "--", "env", variable, zklock.path, "ls"])
+            #expect(ended.status == 64 && ended.error.contains("CRLF") && !ended.error.contains("sesame"), "\(ended)")
+        }
+    }
 }

@@ -83,4 +83,36 @@ import ZooKeeperLocks
             try await use("a", permits: 3, client)
         }
     }
+
+    @Test func changeOfOnePathReportsWhatItDelays() async throws {
+        try await withZklock { zklock, client in
+            let lease = try await client.semaphore("/t", permits: 7).acquire()
+            let ended = try await zklock.run(
+                ["change", "--permits", "3", "--timeout", "2m", "/t"],
+                onError: ["delays": { _ in await lease.release() }])
+            #expect(ended.status == 0, "\(ended)")
+        }
+    }
+
+    @Test func tenantWhoseHoldsOverlapIsChanged() async throws {
+        try await withZklock { zklock, client in
+            let semaphore = try client.semaphore("/t/a", permits: 9, replacing: 7)
+            let (first, isAnnounced) = (try await semaphore.acquire(), Promise<Void>())
+            let tenant = Task {
+                var lease = first
+                // Each hold ends only after the next has begun, until the command has announced its delay.
+                while isAnnounced.current == nil {
+                    guard let next = try await semaphore.tryAcquire(timeout: .seconds(1)) else { continue }
+                    await exchange(&lease, with: next).release()
+                }
+                await lease.release()
+            }
+            let ended = try await zklock.run(
+                ["change", "--recursive", "--permits", "9", "/t"],
+                onError: ["delays its calls for up to": { _ in isAnnounced.resolve(()) }])
+            isAnnounced.resolve(())
+            try await tenant.value
+            #expect(ended.status == 0 && ended.output == "/t/a: 7 -> 9\n", "\(ended)")
+        }
+    }
 }

@@ -17,7 +17,7 @@ import ZooKeeperLocks
                 #expect(one.output.split(separator: "\n").count == 1)
             }
             try await zklock.check("ls --claims --key b /rows", prints: "found no held")
-            for command in ["revoke", "break --token 1"] {
+            for command in ["revoke", "revoke --token 1", "break --token 1"] {
                 try await zklock.check("\(command) --key eu/7 /rows", status: 125, prints: "batch claim", "worker-3")
             }
             try await zklock.check("revoke --key a /rows", prints: "is free")

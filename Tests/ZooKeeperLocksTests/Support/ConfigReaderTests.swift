@@ -37,10 +37,7 @@ import ZooKeeper
     func windowsLineEndsAreNamedWithoutQuotingLaterLines(name: String) {
         var variables = ["ZOOKEEPER_SERVERS": "127.0.0.1:1"]
         variables["ZOOKEEPER_" + name] = "1\r\nDATABASE_PASSWORD=sesame\r\n"
-        let error = #expect(throws: ZooKeeperError.self) {
-            let configuration = try read(variables)
-            if name == "SERVERS" { _ = try ZooKeeperClient(configuration) }
-        }
+        let error = #expect(throws: ZooKeeperError.self) { try read(variables) }
         #expect(error?.detail.contains("CRLF") == true && error?.detail.contains("sesame") == false)
     }
 

@@ -42,6 +42,7 @@ import ZooKeeperTestKit
         ("a b:1", "bad host"),
         ("h:2181\u{0}x", "control character at byte 6"),
         ("h:2181\n", "control character at byte 6"),
+        ("h:2181\r\nPASSWORD=x", "Windows line ends"),
         ("h:2181/a/", "bad chroot"),
         ("h:2181//a", "bad chroot"),
         ("h:2181/a/../b", "bad chroot"),

@@ -1,6 +1,6 @@
 /// The names of the children that this package creates under a lock's path, other than contenders.
 ///
-/// A ``PathRenewal`` refuses to replace a path that has any other child, so define a new kind here.
+/// A ``PathRenewal`` does not replace a path that has any other child, so define a new kind here.
 package enum ChildName {
     static let jobRecord: String = "schedule"
     static let jobHistory: String = "schedule-history"

@@ -92,6 +92,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: ages) func jobContinuesWithItsRecordsAfterARenewal(age: Int32) async throws {
+        #expect(JobStore.nodeNames == ["schedule", "schedule-history", "schedule-control"])
         #expect(ChildName.jobNodes == JobStore.nodeNames)
         try await withPath(aged: 0) { client, _ in
             let runs = Counter()

@@ -4,7 +4,7 @@ import ZooKeeper
 enum RenewalEvent: Sendable {
     /// The entry was not sent, because other calls of the session have found the path exhausted.
     case required
-    /// The entry was not sent, because the ``RenewalGate`` is closed. The listing that follows the entry is still sent.
+    /// The entry was not sent, because the ``RenewalGate`` is closed. Any listing that the machine has requested is still sent.
     case gateClosed
     /// These contenders delay the renewal of an exhausted path.
     case blocked(QueueView.Ahead)

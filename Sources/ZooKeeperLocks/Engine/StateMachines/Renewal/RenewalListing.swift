@@ -2,7 +2,6 @@ import ZooKeeper
 
 /// The children of a lock's path, grouped by what a ``PathRenewal`` does with them.
 struct RenewalListing: Sendable {
-
     /// The holders and waiters, in queue order.
     private(set) var contenders: [ContenderName] = []
     /// The markers of all clients that are renewing the path.
