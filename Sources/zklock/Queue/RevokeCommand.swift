@@ -65,13 +65,6 @@ struct RevokeCommand: AsyncParsableCommand {
         } catch {
             if case .noContender(_, _, nil) = error { _ = try await explainEmptyQueue(client) }
             throw error
-
-            /// Reports the items or keys that are held although the path has no contender, and returns whether there are any.
-            private func explainEmptyQueue(_ client: ZooKeeperClient) async throws -> Bool {
-                guard let queue = try? await client.queue(of: path) else { return false }
-                try await HeldItem.reject(at: queue, client)
-                return await HeldKeys.report(under: queue, client)
-            }
         }
         guard let target else {
             if try await explainEmptyQueue(client) { return ("\(path): nothing was revoked", nil) }
@@ -88,5 +81,12 @@ struct RevokeCommand: AsyncParsableCommand {
         return await client.waitUntilDeleted(target, within: wait)
             ? ("\(path): \(contender) has left the queue as requested", nil)
             : ("\(path): \(contender) is still in the queue \(wait.brief) after the request", .notObtained)
+    }
+
+    /// Reports the items or keys that are held although the path has no contender, and returns whether there are any.
+    private func explainEmptyQueue(_ client: ZooKeeperClient) async throws -> Bool {
+        guard let queue = try? await client.queue(of: path) else { return false }
+        try await HeldItem.reject(at: queue, client)
+        return await HeldKeys.report(under: queue, client)
     }
 }
