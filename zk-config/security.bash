@@ -73,7 +73,7 @@ add_security_settings() {
     fi
     if [[ $2 == *--sasl* ]]; then
         printf '%s\n' '' authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider \
-            enforce.auth.enabled=true enforce.auth.schemes=sasl
+            enforce.auth.enabled=true enforce.auth.schemes=sasl fips-mode=false
     fi
 }
 

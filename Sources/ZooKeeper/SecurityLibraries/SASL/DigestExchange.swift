@@ -95,7 +95,7 @@ final class DigestExchange: SASLExchange {
     func handleRejection() -> ConnectionFailure {
         .sasl(
             "the server rejected the SASL user name or password of '\(user)': check them against the server's JAAS "
-                + "configuration, and that the server allows DIGEST-MD5"
+                + "configuration, and that the server allows DIGEST-MD5, which needs fips-mode=false since 3.9.6"
                 + (PasswordFlaw(password.utf8).map { "; \($0)" } ?? ""))
     }
 
