@@ -34,9 +34,17 @@ extension FaultTests {
         /// The first holder did not wait, so it does not record its name in the parent znode. The third contender
         /// therefore lists the queue, unless the second contender's record arrives first.
         @Test func withZeroHoldTimeOnlySecondHandoverMayTakeTwoRoundTrips() async throws {
-            var counts = try await roundTrips(Array(repeating: .lock, count: 7), hold: .zero)
+            var counts = try await roundTrips(Array(repeating: .lock, count: 7), hold: .zero, pathExists: true)
             #expect(counts.remove(at: 1) <= 2, .timing)
             #expect(counts == [1, 1, 1, 1, 1], .timing)
+        }
+
+        /// The placeholder of a path's creator shifts the later numbers, so the third holder repeats its release, and the
+        /// sixth contender may have to list the queue.
+        @Test func withZeroHoldTimeOnlyTwoHandoversOfANewPathMayTakeTwoRoundTrips() async throws {
+            var counts = try await roundTrips(Array(repeating: .lock, count: 9), hold: .zero)
+            for index in [4, 2] { #expect(counts.remove(at: index) <= 2, .timing) }
+            #expect(counts == [1, 1, 1, 1, 1, 1], .timing)
         }
 
         /// A writer may downgrade to a reader, and readers may release in any order.
@@ -51,7 +59,9 @@ extension FaultTests {
         }
 
         @Test func afterLongWaitOnlyNextLockWaiterSkipsQuorumWrite() async throws {
-            #expect(try await roundTrips([.lock, .lock, .lock], outlastingLeases: true) == [1, 2], .timing)
+            // With a hold of a whole round trip, the third contender's first heartbeat would race with the release.
+            let counts = try await roundTrips([.lock, .lock, .lock], hold: Self.roundTrip / 2, outlastingLeases: true)
+            #expect(counts == [1, 2], .timing)
             #expect(try await roundTrips([.write, .read], outlastingLeases: true) == [2], .timing)
         }
 
@@ -63,13 +73,14 @@ extension FaultTests {
         ///     by joining the queue have expired.
         /// - Returns: The number of round trips that each handover took.
         private func roundTrips(
-            _ kinds: [LockKind], hold: Duration = roundTrip, outlastingLeases: Bool = false
+            _ kinds: [LockKind], hold: Duration = roundTrip, outlastingLeases: Bool = false, pathExists: Bool = false
         ) async throws -> [Int] {
             try await TestServer.withLongSessions { server, patient in
                 try await FaultProxy.with(to: server) { proxy in
                     var configuration = patient.with(servers: proxy.connectString)
                     if outlastingLeases { configuration.sessionTimeout = .seconds(10) }
                     return try await withClients(kinds.count, configuration) { clients in
+                        if pathExists { try await clients[0].ensureExists(Self.path, mode: .persistent) }
                         let first = try await kinds[0].acquire(clients[0])
                         var waiters: [Task<Lease, any Error>] = []
                         for (kind, client) in zip(kinds, clients).dropFirst() {

@@ -29,7 +29,8 @@ extension QueueMachine {
         // This cannot be true for both a contender and its successor.
         let (own, bit) = (SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0, Int32(numbersPerEntry))
         recording.isExpectedToMatch = own & bit != 0 && wait.predecessor.sequence.rawValue & bit == 0
-        // A path's creator uses up the number 1, whose record shows when the third holder began.
+        // The exception follows a path's creator, which uses up the number 1. Without this record, `holdingSince` would be
+        // unknown for the third holder. It costs that holder a repeated release if its hold is short.
         if own == 2, wait.predecessor.sequence.rawValue == 0, !policy.pathIsTemporary {
             recording.isExpectedToMatch = true
         }
