@@ -80,7 +80,7 @@ extension FaultTests {
                     var configuration = patient.with(servers: proxy.connectString)
                     if outlastingLeases { configuration.sessionTimeout = .seconds(10) }
                     return try await withClients(kinds.count, configuration) { clients in
-                        if pathExists { try await clients[0].ensureExists(Self.path, mode: .persistent) }
+                        if pathExists { try await kinds[0].acquire(clients[0]).release() }
                         let first = try await kinds[0].acquire(clients[0])
                         var waiters: [Task<Lease, any Error>] = []
                         for (kind, client) in zip(kinds, clients).dropFirst() {
