@@ -104,9 +104,10 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         // A change waits for all holders unless the count already matches, so inside the lock it must not wait.
         let mustNotWait = timeout == nil ? await NestedLock.isHeldByEnclosingRun(on: path, client) : false
         let timeout = mustNotWait ? .zero : timeout
-        let notice = Task { [path] in
+        let notice = Task { [path, stripes] in
             try await Task.sleep(for: RecursiveChange.firstWait)
-            guard try await !client.queue(of: path).entries.isEmpty else { return }
+            // A change that is alone in the queue of a semaphore is waiting only for the servers.
+            guard try await client.queue(of: path).entries.count > 1 || stripes != nil else { return }
             Zklock.printMessage(
                 "waiting for the holders of \(path), which delays all later calls; --timeout limits that")
         }

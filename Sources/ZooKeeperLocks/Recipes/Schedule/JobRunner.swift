@@ -28,7 +28,6 @@ struct JobRunner {
         (reporter, clock) = (JobReporter(job), ClockMonitor(job.options.clock))
         policy = JobPolicy(job.schedule, options: job.options, startingAt: clock.read().now)
         timetables = TimetablePolicy(job.schedule)
-
     }
 
     private var store: JobStore { job.ledger.store }
