@@ -143,7 +143,8 @@ let package = Package(
     // A target's name must be unique in an application's whole package graph, so internal modules have a prefix.
     targets: [
         // The in-process mutex. It is a separate module so that every other module can inline it.
-        .target(name: "_ZooKeeperMutex", swiftSettings: settings),
+        .target(name: "_ZooKeeperMutex", dependencies: ["_ZooKeeperCRuntime"], swiftSettings: settings),
+        .systemLibrary(name: "_ZooKeeperCRuntime"),
         .target(
             name: "ZooKeeper",
             dependencies: ["_ZooKeeperMutex", .logging, .serviceLifecycle, .metrics, .configuration]

@@ -1,3 +1,5 @@
+internal import _ZooKeeperCRuntime
+
 /// The identity of the storage from which a task reads a task-local value.
 ///
 /// Child tasks (`async let`, task groups) read their parent's storage, whereas `Task { }` copies the values into
@@ -16,12 +18,8 @@ extension TaskLocal {
     /// The binding from which the current task reads this value, or `nil` if the value is not bound.
     package var binding: TaskLocalBinding? {
         // The runtime identifies a task-local value by the address of this object. No pointer is dereferenced here.
-        taskLocalStorage(key: Unmanaged.passUnretained(self).toOpaque()).map {
+        zookeeper_locks_task_local_storage(Unmanaged.passUnretained(self).toOpaque()).map {
             TaskLocalBinding(address: UInt(bitPattern: $0))
         }
     }
 }
-
-/// The lookup behind `TaskLocal.get()`. It is part of the stable ABI of Swift's concurrency runtime.
-@_silgen_name("swift_task_localValueGet")
-private func taskLocalStorage(key: UnsafeRawPointer) -> UnsafeRawPointer?
