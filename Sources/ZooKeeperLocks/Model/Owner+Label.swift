@@ -30,7 +30,11 @@ extension Owner {
         _ label: String?, isolation: isolated (any Actor)? = #isolation, _ operation: () async throws -> R
     ) async rethrows -> R {
         hasTaskLabels.store(true, ordering: .relaxed)
-        return try await $taskLabel.withValue(label, operation: operation, isolation: isolation)
+        return try await $taskLabel.withValue(label) {
+            // A closure runs on an isolated parameter's actor only if it captures that parameter.
+            _ = isolation
+            return try await operation()
+        }
     }
 
     /// Returns the error for a label that is too long, or `nil` if the label is valid.

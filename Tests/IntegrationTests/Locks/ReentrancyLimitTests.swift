@@ -36,7 +36,7 @@ import _ZooKeeperMutex
             let order = Recorder<String>()
             let outer = Task {
                 try await lock.withLock { outer in
-                    Task {
+                    _ = Task {
                         try await lock.withLock { _ in
                             entered.yield()
                             for await _ in mayProceed { break }
@@ -140,7 +140,7 @@ import _ZooKeeperMutex
             await #expect(throws: LockError.self) {
                 try await lock.withLock { outer in
                     let (hasEntered, entered) = AsyncStream.makeStream(of: Void.self)
-                    Task {
+                    _ = Task {
                         try await lock.withLock { _ in
                             entered.yield()
                             try? await Task.sleep(for: .seconds(60))

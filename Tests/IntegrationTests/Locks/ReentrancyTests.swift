@@ -146,7 +146,7 @@ import _ZooKeeperMutex
             let states = Recorder<Bool>()
             let outer = Task {
                 try await lock.withLock { outer in
-                    Task {
+                    _ = Task {
                         try await lock.withLock { inner in
                             joined.yield()
                             for await _ in mayProceed { break }
@@ -229,7 +229,7 @@ import _ZooKeeperMutex
                             for child in 0..<3 {
                                 // Some tasks join the lease and others start too late. None may overlap a task from any
                                 // call chain.
-                                Task {
+                                _ = Task {
                                     try? await Task.sleep(for: .microseconds(Int.random(in: 0..<4000)))
                                     try await lock.withLock { inner in
                                         joins.append(inner.fencingToken == outer.fencingToken)

@@ -207,7 +207,7 @@ import ZooKeeperTestKit
             let (_, watch) = try await client.existsAndWatch(NodePath("/nothing"))
             let body = Task {
                 try await lock.withLock { lease in
-                    Task { try await lock.break(token: lease.fencingToken) }
+                    _ = Task { try await lock.break(token: lease.fencingToken) }
                     _ = try await watch.event()
                 }
             }

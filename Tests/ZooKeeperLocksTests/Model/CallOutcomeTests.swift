@@ -149,7 +149,7 @@ import Testing
                 // This holder keeps the client from closing during its shutdown.
                 let lease = try await client.lock("/other").acquire()
                 if ending == .waitingLimit {
-                    Task { try await client.lock("/other").acquire().release() }
+                    _ = Task { try await client.lock("/other").acquire().release() }
                     try await waitForChildren(of: lease.path, other, count: 2)
                 }
                 interceptor.setRule { request in

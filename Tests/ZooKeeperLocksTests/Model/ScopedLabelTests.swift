@@ -31,6 +31,17 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func operationRunsOnTheCallersActor() async {
+        actor Caller {
+            func isolationInsideScope() async -> Bool {
+                await Owner.withLabel("request", Self.isolation) === self
+            }
+
+            private static func isolation() async -> (any Actor)? { #isolation }
+        }
+        #expect(await Caller().isolationInsideScope())
+    }
+
     @Test func electionsAndSharedContendersKeepTheirOwnLabel() async throws {
         try await MemoryEnsemble().with { client in
             let election = try client.election("/leader", options: .init(label: "own", waitsForConfirmedLease: false))

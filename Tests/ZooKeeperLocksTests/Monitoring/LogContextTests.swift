@@ -15,7 +15,7 @@ import ZooKeeperTestKit
         configuration.logger.handler.metadataProvider = .init { Self.request.map { ["request": "\($0)"] } ?? [:] }
         try await ensemble.with(configuration) { client in
             @Sendable func body() async throws {
-                Task.detached { try await ensemble.expireSession(of: client) }
+                _ = Task.detached { try await ensemble.expireSession(of: client) }
                 try? await Task.sleep(for: .seconds(600))
                 throw RolledBack()
             }

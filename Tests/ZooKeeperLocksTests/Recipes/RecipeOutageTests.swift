@@ -113,7 +113,7 @@ import ZooKeeperTestKit
             let result = try await once.value { _ in
                 runs.add()
                 try await ensemble.disconnect(client)
-                Task {
+                _ = Task {
                     // Stay disconnected until the first attempts to publish the result have timed out.
                     for _ in 0..<8 { await expect(.requestTimedOut) { try await client.exists(.root) } }
                     try await ensemble.reconnect(client)

@@ -150,7 +150,7 @@ import ServiceLifecycleTestKit
                 for number in 0..<30 {
                     group.addTask {
                         try? await client.lock("/\(number)").withLock { _ in
-                            if holders.add() == 30 { Task { try await ensemble.expireSession(of: client) } }
+                            if holders.add() == 30 { _ = Task { try await ensemble.expireSession(of: client) } }
                             try? await Task.sleep(for: .seconds(600))
                             throw DriverError()
                         }

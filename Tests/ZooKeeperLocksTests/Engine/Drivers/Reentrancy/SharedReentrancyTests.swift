@@ -205,7 +205,7 @@ import _ZooKeeperMutex
             let error = Promise<(any Error)?>()
             try await exports.withPermits(5) { _ in
                 let (begun, scope) = (Promise<Void>(), try #require(ReentrantScope.innermost.values.first))
-                Task {
+                _ = Task {
                     try await exports.withPermits(1) { _ in
                         begun.resolve(())
                         try await waitUntil { scope.lease == nil }

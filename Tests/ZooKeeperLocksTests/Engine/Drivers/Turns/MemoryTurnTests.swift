@@ -65,7 +65,7 @@ import _ZooKeeperMutex
             let lock = try client.lock("/lock", options: options(10))
             for number in 1...3 {
                 let position = Promise<Int>()
-                Task { await (try await lock.acquire(onPosition: { position.resolve($0.ahead) })).release() }
+                _ = Task { await (try await lock.acquire(onPosition: { position.resolve($0.ahead) })).release() }
                 #expect(try await within(.seconds(20)) { await position.valueUnlessCancelled() } == number)
             }
             await held.release()
@@ -211,7 +211,7 @@ import _ZooKeeperMutex
                 try await lock.withLock { lease in
                     tokens.append(lease.fencingToken)
                     for number in 0..<5 {
-                        Task {
+                        _ = Task {
                             let lease = try await lock.acquire(onPosition: { _ in waiting.add() })
                             order.append(number)
                             tokens.append(lease.fencingToken)
