@@ -1,5 +1,6 @@
 import Glibc
 import Subprocess
+import TestSupport
 import Testing
 
 /// The worker programs, which `Tests/Programs/Interop/build` and `Tests/Programs/Interop/build-released` build.
@@ -65,22 +66,12 @@ enum Programs {
     /// Returns the command that starts the program, without the worker's arguments.
     static func command(_ program: Worker.Program) throws -> [String] {
         switch program {
-        case .ours: return [try executablePath("interop-worker")]
+        case .ours: return [try BuildDirectory.path(ofExecutable: "interop-worker")]
         case .released(let release): return [Repository.root + "/.build/released/\(release.commit)/interop-worker"]
         case .curator: return [build + "/curator/worker"]
         case .goZookeeper: return [build + "/go-zookeeper"]
         case .kazoo: return [build + "/venv/bin/python", interop + "/kazoo/worker.py"]
         }
-    }
-
-    /// Returns the path of one of this package's executables, which are built next to the test bundle.
-    private static func executablePath(_ name: String) throws -> String {
-        let bundle = try #require(
-            CommandLine.arguments.first { $0.contains(".xctest") },
-            "cannot find the build directory: no argument contains .xctest")
-        let components = bundle.split(separator: "/", omittingEmptySubsequences: false)
-        let end = try #require(components.firstIndex { $0.hasSuffix(".xctest") })
-        return (components[..<end] + [name[...]]).joined(separator: "/")
     }
 }
 

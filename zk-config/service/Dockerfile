@@ -15,7 +15,8 @@ COPY . .
 ENV SWIFT_DETERMINISTIC_HASHING=1
 # The executable product to build.
 ARG PRODUCT=leader-election
-RUN swift build -c release --product "$PRODUCT" --static-swift-stdlib \
+# The default build system of Swift 6.4.0 cannot link Foundation statically.
+RUN swift build -c release --product "$PRODUCT" --static-swift-stdlib --build-system native \
     && install -D ".build/release/$PRODUCT" /result/service
 # Build zklock in the library's own package, because the service may disable the traits that zklock needs. That package
 # is this directory, a checkout in .build, or a path dependency in a subdirectory.
@@ -24,7 +25,7 @@ RUN sources=$(find . -type d -path '*/Sources/zklock') \
     && if [ ! -d "$sources" ]; then echo "expected one Sources/zklock, but found: ${sources:-none}" >&2; exit 1; fi \
     && library=${sources%/Sources/zklock} \
     && swift build --package-path "$library" --traits "$ZKLOCK_TRAITS" \
-        -c release --product zklock --static-swift-stdlib \
+        -c release --product zklock --static-swift-stdlib --build-system native \
     && install -s "$library/.build/release/zklock" /result/zklock
 
 # Use the same Debian release as the build stage, so that the system libraries match.

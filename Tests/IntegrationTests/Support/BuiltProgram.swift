@@ -1,22 +1,12 @@
-import FoundationEssentials
 import Subprocess
-import Testing
+import TestSupport
 
 /// An executable from this package that was built along with the tests.
 struct BuiltProgram {
     let path: String
 
     init(_ name: String) throws {
-        // The executables are in the same directory as the test bundle.
-        let bundle = try #require(
-            CommandLine.arguments.first { $0.contains(".xctest") }, "cannot locate the build directory")
-        var directory = bundle[...]
-        while let slash = directory.lastIndex(of: "/") {
-            let isBundle = directory[slash...].hasSuffix(".xctest")
-            directory = directory[..<slash]
-            if isBundle { break }
-        }
-        path = "\(directory)/\(name)"
+        path = try BuildDirectory.path(ofExecutable: name)
     }
 
     /// Runs the executable and waits for it to exit.

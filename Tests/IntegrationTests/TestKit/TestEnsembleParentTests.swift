@@ -10,7 +10,7 @@ extension TestEnsembleTests {
             try await TestServerLeftovers.expectNone { environment in
                 let parent = try #require(environment["TMPDIR"])
                 let demo = try Self.start(
-                    Self.program(), ["--ensemble", "--rounds", "1000"], directory: parent)
+                    BuiltProgram("fair-queue").path, ["--ensemble", "--rounds", "1000"], directory: parent)
                 // Each member records its PID when it is launched.
                 try await waitUntil(within: .seconds(30), every: .milliseconds(20)) {
                     let servers = TestServerLeftovers.processes(mentioning: "QuorumPeerMain")
@@ -23,15 +23,6 @@ extension TestEnsembleTests {
                     TestServerLeftovers.processes(mentioning: parent).isEmpty
                 }
             }
-        }
-
-        /// Returns the path of the demo executable, which is in the same directory as the test executable.
-        private static func program() throws -> String {
-            var buffer = [CChar](repeating: 0, count: 4096)
-            let count = readlink("/proc/self/exe", &buffer, buffer.count)
-            let tests = String(decoding: buffer.prefix(max(0, count)).map(UInt8.init(bitPattern:)), as: UTF8.self)
-            let directory = try #require(tests.lastIndex(of: "/")).utf16Offset(in: tests)
-            return String(tests.prefix(directory)) + "/fair-queue"
         }
 
         private static func start(_ program: String, _ arguments: [String], directory: String) throws -> pid_t {

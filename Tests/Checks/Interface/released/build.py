@@ -19,7 +19,8 @@ class Builder:
         # The second variable adds the slow test targets to the manifest, whose options `compile` needs.
         environment = {**os.environ, "SWIFT_DETERMINISTIC_HASHING": "1", "ZOOKEEPER_LOCKS_TESTS": "all"}
         for target in targets:
-            subprocess.run(["swift", "build", "--quiet", "--target", target], cwd=ROOT, env=environment, check=True)
+            command = ["swift", "build", "--quiet", "--build-system", "native", "--target", target]
+            subprocess.run(command, cwd=ROOT, env=environment, check=True)
         plan = json.loads((DEBUG / "description.json").read_text())
         self.commands = {
             command["moduleName"]: command
