@@ -30,7 +30,7 @@ jobs:
       # The tests kill the parents of some processes, and need an init process to reap the orphans.
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The rolling-update test builds an earlier release from the history.
           fetch-depth: 0
@@ -52,7 +52,7 @@ jobs:
       image: swift:6.3-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - name: Prepare the container
@@ -68,7 +68,7 @@ jobs:
       image: swift:6.3-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
       - run: ./zk-config/setup && ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS=1 swift test -debug-info-format none
       - run: .ci/run unit
@@ -81,7 +81,7 @@ jobs:
       image: swift:6.2.3-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # SwiftPM cannot depend on a shallow clone.
           fetch-depth: 0
@@ -93,6 +93,40 @@ jobs:
       - run: ZOOKEEPER_LOCKS_TESTS=thorough swift test
       - run: swift build --enable-all-traits
 
+  # These jobs use the compiler's default build system, and do not treat warnings as errors.
+  swift-6-4:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      image: swift:6.4-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory '*'
+          apt-get update -q && apt-get install -qy --no-install-recommends python3
+      - run: Tests/Checks/new-package -c release
+      - run: swift run fair-queue
+      - run: ZOOKEEPER_LOCKS_TESTS=thorough swift test
+      - run: swift build --enable-all-traits
+      - run: examples/zklock/build-deb
+
+  swift-nightly:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      image: swiftlang/swift:nightly-main-noble
+      options: --init
+    steps:
+      - uses: actions/checkout@v7
+      - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
+      - run: ./zk-config/setup && swift test
+      - run: swift build -c release --enable-all-traits
+
   # These platforms have no usable C client, so each job takes a lock over the SwiftNIO transport.
   ubuntu-22-04:
     runs-on: ubuntu-latest
@@ -102,7 +136,7 @@ jobs:
       zookeeper:
         image: zookeeper:3.9
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: ZOOKEEPER_SERVERS=zookeeper:2181 swift run -c release --package-path Tests/Programs/Platforms
 
   static-linux-sdk:
@@ -113,7 +147,7 @@ jobs:
       zookeeper:
         image: zookeeper:3.9
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Install the SDK that matches the toolchain
         run: |
           apt-get update -q && apt-get install -qy --no-install-recommends curl jq
@@ -130,7 +164,7 @@ jobs:
     runs-on: macos-26
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: swift test
       - run: brew install zookeeper && zkServer start
       - run: swift run --package-path Tests/Programs/Platforms
