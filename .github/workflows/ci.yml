@@ -125,7 +125,8 @@ jobs:
       - uses: actions/checkout@v7
       - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
       - run: ./zk-config/setup && swift test
-      - run: swift build -c release --enable-all-traits
+      - run: swift test -c release --filter BindingProbeTests
+      - run: swift build --enable-all-traits
 
   # These platforms have no usable C client, so each job takes a lock over the SwiftNIO transport.
   ubuntu-22-04:
