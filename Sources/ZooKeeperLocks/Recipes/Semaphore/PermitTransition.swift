@@ -66,7 +66,15 @@ final class PermitTransition: Sendable {
                 state.withLock { $0.reserve = nil }
                 await lease.release()
             } catch {
-                guard case .permitsDisagree(_, _, let found) = error else { throw error }
+                let found: Int?
+                switch error {
+                case .permitsDisagree(_, _, let number): found = number
+                // The client detects this before it joins the queue, with a number that may only have been assumed.
+                case .wouldDeadlock:
+                    found = try await storedPermits(queue, plan)
+                    if found == stored { throw error }
+                default: throw error
+                }
                 guard let found, found != stored, found == permits || found == previous else {
                     throw counted(.permitsDisagree(queue.path, expected: permits, found: found), queue, plan)
                 }

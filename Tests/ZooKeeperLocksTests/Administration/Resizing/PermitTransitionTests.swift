@@ -157,6 +157,20 @@ import _ZooKeeperMutex
         }
     }
 
+    @Test func nestedCallOnANewValueDeadlocksOnlyIfTheStoredPermitsAreTooFew() async throws {
+        try await MemoryEnsemble().with { client in
+            func nest() async throws {
+                try await client.semaphore("/s", permits: 4, replacing: 1).withPermits { _ in
+                    try await client.semaphore("/s", permits: 4, replacing: 1).withPermits { _ in }
+                }
+            }
+            let error = await #expect(throws: LockError.self) { try await nest() }
+            #expect({ if case .wouldDeadlock? = error { true } else { false } }(), "\(error as Any)")
+            try await client.changePermits(of: "/s", to: 4)
+            try await nest()
+        }
+    }
+
     /// The reserved permits are queued ahead of the current holders.
     @Test func longRunningHolderDoesNotBlockNewVersionOnceOthersRelease() async throws {
         try await within(.seconds(20)) {
