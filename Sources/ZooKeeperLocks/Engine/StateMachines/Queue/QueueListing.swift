@@ -39,14 +39,26 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
 
     /// Returns the contenders ahead of `own`, or `nil` if `own` is not in the listing.
     func ahead(of own: ContenderName) -> ArraySlice<ContenderName>? {
-        let index = index { $0.precedes(own) }
+        let index = contenders.count(before: own)
         return index < contenders.count && contenders[index].string == own.string ? contenders[..<index] : nil
+    }
+
+    /// Returns at least those contenders ahead of `own` that are not readers.
+    func possibleWriters(aheadOf own: ContenderName) -> ArraySlice<ContenderName> {
+        let candidates = index?.nonReaders(in: contenders) ?? contenders
+        return candidates[..<candidates.count(before: own)]
+    }
+
+    /// Returns the number of permits that the first `count` contenders take.
+    func permits(ofFirst count: Int, _ policy: QueuePolicy) -> Int {
+        index?.permits(ofFirst: count, in: contenders, policy)
+            ?? contenders[..<count].reduce(0) { $0 + policy.weight($1) }
     }
 
     /// Returns the waiters directly behind `own` for which enough permits are free, up to a limit.
     func eligibleFollowers(of own: ContenderName, _ policy: QueuePolicy) -> [String] {
         guard let permits = policy.permits, let ahead = ahead(of: own) else { return [] }
-        var free = contenders.prefix(ahead.count + 1).reduce(permits) { $0 - policy.weight($1) }
+        var free = permits - self.permits(ofFirst: ahead.count + 1, policy)
         var followers: [String] = []
         for follower in contenders.dropFirst(ahead.count + 1).prefix(PermitTouch.maximumFollowers) {
             free -= policy.weight(follower)
@@ -55,13 +67,15 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         }
         return followers
     }
+}
 
-    /// Returns the index of the first contender for which `goesBefore` is false.
-    private func index(_ goesBefore: (ContenderName) -> Bool) -> Int {
-        var (low, high) = (0, contenders.count)
+extension [ContenderName] {
+    /// Returns how many of these sorted contenders precede `own`.
+    fileprivate func count(before own: ContenderName) -> Int {
+        var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2
-            if goesBefore(contenders[middle]) { low = middle + 1 } else { high = middle }
+            if self[middle].precedes(own) { low = middle + 1 } else { high = middle }
         }
         return low
     }

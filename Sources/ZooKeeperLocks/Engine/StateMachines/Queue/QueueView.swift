@@ -56,7 +56,8 @@ struct QueueView: Hashable, Sendable {
         self.ahead = ahead.count
         head = ahead.first ?? own
         hasFollowers = queue.contenders.count > ahead.count + 1
-        for contender in ahead.reversed() where policy.isBlocked(by: contender, injectedBugs: injectedBugs) {
+        let candidates = policy.claim == .read ? queue.possibleWriters(aheadOf: own) : ahead
+        for contender in candidates.reversed() where policy.isBlocked(by: contender, injectedBugs: injectedBugs) {
             if predecessor == nil {
                 predecessor = contender
             } else if secondPredecessor == nil, policy.isConclusive(contender) {
@@ -73,12 +74,7 @@ struct QueueView: Hashable, Sendable {
             // If the contenders ahead request more permits than exist, the last of them is also waiting and will touch
             // its znode when it is granted. The reserve is left out of this sum, because it can be inserted ahead of
             // contenders that already hold permits.
-            var requested = -reserve
-            for contender in ahead {
-                // Stop early, so that most of a long queue is never counted.
-                guard requested <= permits else { break }
-                requested += policy.weight(contender)
-            }
+            let requested = queue.permits(ofFirst: ahead.count, policy) - reserve
             grantCondition =
                 requested + reserve + policy.weight(own) <= permits
                 ? .now

@@ -65,6 +65,15 @@ import ZooKeeperTestKit
         expectLinearCost(upTo: 20_000, evaluateEachWaiter)
     }
 
+    @Test(.cpuBound, arguments: [QueuePolicy.read, .permits(1, of: 10_000)])
+    func grantingManySharedHoldersHasLinearCost(policy: QueuePolicy) {
+        expectLinearCost(upTo: 10_000) { count in
+            let prefix = policy.prefix(uuid: RandomUUID.next())
+            let queue = QueueListing((1...count).map { prefix + String(10_000_000_000 + $0).dropFirst() })
+            #expect(queue.contenders.allSatisfy { QueueView(queue, own: $0, policy: policy)?.grantCondition == .now })
+        }
+    }
+
     private func evaluateEachWaiter(count: Int) {
         let names = (1...count).map {
             "_c_00000000-1111-2222-3333-444455556666-permits-1-" + String(10_000_000_000 + $0).dropFirst()
