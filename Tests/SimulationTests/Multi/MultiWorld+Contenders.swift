@@ -211,10 +211,7 @@ extension MultiWorld {
             for other in actors.indices where other != actor && actors[other].client == actors[actor].client {
                 switch actors[other].machine {
                 case .queue: post(other, .queue(.predecessorYielded(own.name)))
-                case .multi:
-                    for queue in actors[other].paths.indices {
-                        post(other, .multi(.inQueue(queue, .predecessorYielded(own.name))))
-                    }
+                case .multi: post(other, .multi(.predecessorYielded(own.name)))
                 }
             }
         case .reportExit(let departure, _): departed(actor, departure)

@@ -32,16 +32,14 @@ extension MachineDriver {
             execute(&actions, change, of: currentEntry)
             hasWork = withCore { core in
                 if actions.capacity > 0 { swap(&core.machine.actions, &actions) }
-                guard !core.inbox.isEmpty else {
+                guard let (event, entry) = core.inbox.popFirst() else {
                     core.isBusy = false
-                    // Free the buffers, which would waste memory in each of thousands of waiting contenders.
-                    core.inbox = []
+                    // Free the buffer, which would waste memory in each of thousands of waiting contenders.
                     if !core.hasFinishedWait, core.machine.hasWaited { core.machine.actions = [] }
                     swap(&contenderToResume, &core.contenderToResume)
                     swap(&idleHandlers, &core.idleHandlers)
                     return false
                 }
-                let (event, entry) = core.inbox.removeFirst()
                 currentEntry = core.entry
                 change = handle(event, entry, &core, into: &actions)
                 return true
@@ -88,6 +86,6 @@ extension MachineDriver {
     /// Queues an event ahead of those from other threads, which may report later changes. Only the thread that is
     /// currently processing the machine's events may call this method.
     func prependEvent(_ event: Machine.Event, of entry: Entry) {
-        withCore { $0.inbox.insert((event, entry), at: 0) }
+        withCore { $0.inbox.prepend((event, entry)) }
     }
 }

@@ -89,7 +89,7 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var isBusy = false
     /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.
     var hasFinishedWait = false
-    var inbox: [(event: Driver.Machine.Event, entry: SessionEntry<Driver>?)] = []
+    var inbox: TwoStackQueue<(event: Driver.Machine.Event, entry: SessionEntry<Driver>?)> = TwoStackQueue()
     /// Set if the task of this contender is to be resumed when the machine becomes idle.
     var contenderToResume: Contender?
     var idleHandlers: [@Sendable () -> Void] = []

@@ -34,7 +34,8 @@ extension MultiLockDriver {
     private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int: Int32], _ first: [Int], _ entry: Entry)
     {
         let (usedExtra, handoffs) = withCore { ($0.usedExtraSequenceNumber, exchange(&$0.handoffs, with: [])) }
-        let emptied = nodes.filter { first.contains($0.queue) }.compactMap { node in
+        let firstQueues = Set(first)
+        let emptied = nodes.filter { firstQueues.contains($0.queue) }.compactMap { node in
             QueueAccess.emptiesThrough(
                 SequenceNumber(ofName: node.name), usedExtraSequenceNumber: usedExtra && node.queue == 0,
                 lockQueue.policy

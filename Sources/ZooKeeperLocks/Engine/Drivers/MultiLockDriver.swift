@@ -87,8 +87,6 @@ final class MultiLockDriver: MachineDriver {
 }
 
 extension MultiLockMachine: ContenderMachine {
-    var hasWaited: Bool { queues.contains(where: \.hasWaited) }
-
     var subscriptions: Subscriptions {
         Subscriptions(heartbeatNodes: .init(heartbeatNodes), isHeld: isHeld, predecessors: .init(awaited))
     }

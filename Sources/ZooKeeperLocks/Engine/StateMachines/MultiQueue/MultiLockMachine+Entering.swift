@@ -31,27 +31,20 @@ extension MultiLockMachine {
     ) {
         expectsEmptyQueue = false
         switch created {
-        case .success(let entered) where isFirst: listings.listed = entered.names.map { .success([$0]) }
-        case .failure(let failure): listings.listed = Array(repeating: .failure(failure), count: count)
+        case .success(let entered) where isFirst: listings.listed = .init(entered.names.map { .success([$0]) })
+        case .failure(let failure): listings.listed = .init(Array(repeating: .failure(failure), count: count))
         case .success: actions.append(.list(step: step))
         }
     }
 
     mutating func updateListings(_ update: (inout Listings) -> Void) {
+        guard var taken = takeListings() else { return }
+        update(&taken.listings)
+        transition(to: taken.phase(taken.listings))
         switch phase {
-        case .entering(let created, var listings):
-            update(&listings)
-            transition(to: .entering(created: created, listings))
-            handleCreateResult()
-        case .awaitingRenewal(var listings?):
-            update(&listings)
-            retryAfterClosedGate(listings)
-        case .recovering(let flushed, var listings):
-            update(&listings)
-            transition(to: .recovering(flushed: flushed, listings))
-            handleRecoveryResult()
-        default:
-            break
+        case .entering: handleCreateResult()
+        case .recovering: handleRecoveryResult()
+        default: retryAfterClosedGate(taken.listings)
         }
     }
 
@@ -80,11 +73,10 @@ extension MultiLockMachine {
     }
 
     mutating func parentCreated(_ queue: Int, _ result: Result<Void, RequestFailure>) {
-        guard case .creatingParents(var made) = phase else { return }
-        made[queue] = result
-        transition(to: .creatingParents(made))
-        let all = made.compactMap { $0 }
-        guard all.count == count else { return }
+        guard var responses = takeCreatedParents() else { return }
+        responses.record(result, for: queue)
+        transition(to: .creatingParents(responses))
+        guard let all = responses.all else { return }
         let failed = all.enumerated().compactMap { queue, result -> (queue: Int, failure: RequestFailure)? in
             if case .failure(let failure) = result { (queue, failure) } else { nil }
         }

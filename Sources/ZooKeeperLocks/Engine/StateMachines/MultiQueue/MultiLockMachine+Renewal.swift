@@ -22,7 +22,7 @@ extension MultiLockMachine {
     /// Enters again after the shortest back-off, once the requested listings have arrived.
     mutating func retryAfterClosedGate(_ listings: Listings) {
         guard expectsEmptyQueue || listings.all != nil else { return transition(to: .awaitingRenewal(listings)) }
-        for (queue, listed) in listings.listed.enumerated() {
+        for (queue, listed) in listings.listed.received.enumerated() {
             if let end = try? listed?.get().end { lastKnownPosition = (queue, end) }
         }
         (expectsEmptyQueue, attempts) = (false, 0)

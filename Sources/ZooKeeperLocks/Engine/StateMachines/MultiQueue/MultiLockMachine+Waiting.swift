@@ -10,7 +10,7 @@ extension MultiLockMachine {
     mutating func resetQueues() {
         lastQueueStep = max(lastQueueStep, queues.map(\.step).max() ?? 0)
         (queues, nodeNames, heads) = ([], [], [])
-        hasLostPosition = false
+        (distantQueues, failedQueue, hasWaited, hasLostPosition) = ([], nil, false, false)
         revocation = nil
     }
 
@@ -43,6 +43,13 @@ extension MultiLockMachine {
     mutating func forward(_ event: QueueMachine.Event, to queue: Int) {
         guard queues.indices.contains(queue) else { return }
         deliver(event, to: queue)
+        evaluateQueues()
+    }
+
+    mutating func predecessorYielded(_ name: String) {
+        for queue in queues.indices where queues[queue].awaited == name {
+            deliver(.predecessorYielded(name), to: queue)
+        }
         evaluateQueues()
     }
 
@@ -80,6 +87,9 @@ extension MultiLockMachine {
                 break
             }
         }
+        if queues[queue].heartbeatNode == nil { distantQueues.insert(queue) } else { distantQueues.remove(queue) }
+        if queues[queue].exitReason != nil { failedQueue = min(queue, failedQueue ?? queue) }
+        if queues[queue].hasWaited { hasWaited = true }
     }
 
     private var isInQueues: Bool {
@@ -92,7 +102,7 @@ extension MultiLockMachine {
     /// Decides how to proceed after the state of any queue has changed.
     private mutating func evaluateQueues() {
         guard isInQueues else { return }
-        if let queue = queues.firstIndex(where: { $0.exitReason != nil }) {
+        if let queue = failedQueue {
             exitReason = queues[queue].exitReason
             exitQueue = queue
             return leave(nodes)
@@ -189,14 +199,21 @@ extension MultiLockMachine {
         switch phase {
         // The driver compares this array after each event, which takes constant time while its storage is the same.
         case .held(isLost: false): nodeNames
-        case .waiting where queues.contains { $0.heartbeatNode == nil }: []
+        case .waiting where !distantQueues.isEmpty: []
         case .waiting, .verifying: Array(nodeNames.prefix(1))
         default: []
         }
     }
 
-    /// The names of the znodes that the contender is waiting for.
-    var awaited: [String] { if case .waiting = phase { queues.compactMap(\.awaited) } else { [] } }
+    /// The most queues for which a contender listens for a local handoff. Every event compares and may renew all of its
+    /// listeners, which for more queues costs more time than the round trip that a handoff saves.
+    static let maximumHandoffQueues: Int = 16
+
+    /// The names of the znodes whose local handoff the contender listens for.
+    var awaited: [String] {
+        guard case .waiting = phase, count <= Self.maximumHandoffQueues else { return [] }
+        return queues.compactMap(\.awaited)
+    }
 }
 
 extension QueueMachine {

@@ -13,6 +13,8 @@ import ZooKeeper
 ///
 /// The contender waits in each queue with a separate ``QueueMachine``, so it looks like an ordinary contender to other
 /// clients. It holds the lock once it is at the head of every queue.
+///
+/// Every queue causes events of its own, so the work for such an event must not depend on the number of queues.
 struct MultiLockMachine: Sendable {
     /// The result of the transaction that enters all queues.
     struct Entered: Hashable, Sendable {
@@ -45,6 +47,8 @@ struct MultiLockMachine: Sendable {
         case removed(Node)
         /// An event for the machine of one queue.
         case inQueue(Int, QueueMachine.Event)
+        /// See ``QueueMachine/Event/predecessorYielded(_:)``. One transaction can use a name in several queues.
+        case predecessorYielded(String)
         case leaseEnded(LossReason)
         case paused(step: Int)
         case connected
@@ -102,14 +106,11 @@ struct MultiLockMachine: Sendable {
 
     /// The responses to the reads that are sent together with the entry transaction or the flush.
     struct Listings: Sendable {
-        var listed: [Result<QueueListing, RequestFailure>?]
+        var listed: QueueResponses<QueueListing>
         /// The stripe layout. It is not requested unless the locks are stripes.
         var layout: Result<StripeLayout?, RequestFailure>?
 
-        var all: [Result<QueueListing, RequestFailure>]? {
-            let all = listed.compactMap { $0 }
-            return layout != nil && all.count == listed.count ? all : nil
-        }
+        var all: [Result<QueueListing, RequestFailure>]? { layout == nil ? nil : listed.all }
     }
 
     enum Phase: Sendable {
@@ -120,7 +121,7 @@ struct MultiLockMachine: Sendable {
         /// A step begins when the current pause ends.
         case delayed(Step)
         case entering(created: Result<Entered, RequestFailure>?, Listings)
-        case creatingParents([Result<Void, RequestFailure>?])
+        case creatingParents(QueueResponses<Void>)
         /// The path of one queue is being renewed. The listings are those that follow a closed ``RenewalGate``.
         case awaitingRenewal(Listings?)
         case readingCzxid(names: [String], Listings)
@@ -175,6 +176,12 @@ struct MultiLockMachine: Sendable {
     var heads: Set<Int> = []
     /// The queues in which this contender became the head during the current event.
     var newHeads: Set<Int> = []
+    /// The queues in which the contender is neither the head nor about to become it.
+    var distantQueues: Set<Int> = []
+    /// The first queue whose machine has exited.
+    var failedQueue: Int?
+    /// Whether the contender had to wait in any queue.
+    var hasWaited: Bool = false
     var hasLostPosition = false
     /// The queue whose path must be renewed before the contender enters again.
     var exhaustedQueue: Int?
@@ -200,6 +207,26 @@ struct MultiLockMachine: Sendable {
 
     mutating func transition(to phase: Phase) { self.phase = phase }
 
+    /// Removes the phase's listings, so that the caller can change them without a copy. It must then set the phase.
+    mutating func takeListings() -> (listings: Listings, phase: (Listings) -> Phase)? {
+        let taken: (Listings, (Listings) -> Phase)
+        switch phase {
+        case .entering(let created, let listings): taken = (listings, { .entering(created: created, $0) })
+        case .awaitingRenewal(let listings?): taken = (listings, { .awaitingRenewal($0) })
+        case .recovering(let flushed, let listings): taken = (listings, { .recovering(flushed: flushed, $0) })
+        default: return nil
+        }
+        phase = .idle
+        return taken
+    }
+
+    /// Like ``takeListings()``, for the results of creating the paths.
+    mutating func takeCreatedParents() -> QueueResponses<Void>? {
+        guard case .creatingParents(let responses) = phase else { return nil }
+        phase = .idle
+        return responses
+    }
+
     /// Handles an event and returns the actions that the driver must perform, in order.
     ///
     /// - Parameter leaseIsValid: Whether enough of the session's lease remains for a new grant.
@@ -209,7 +236,7 @@ struct MultiLockMachine: Sendable {
         switch event {
         case .enter(let uuid, let isConnected, let expectsEmptyQueue): enter(uuid, isConnected, expectsEmptyQueue)
         case .created(let result, let isFirst): created(result, isFirst)
-        case .listed(step, let queue, let result): updateListings { $0.listed[queue] = result }
+        case .listed(step, let queue, let result): updateListings { $0.listed.record(result, for: queue) }
         case .layoutRead(step, let result): updateListings { $0.layout = result }
         case .parentCreated(step, let queue, let result): parentCreated(queue, result)
         case .czxidRead(step, let result): czxidRead(result)
@@ -218,6 +245,7 @@ struct MultiLockMachine: Sendable {
         case .removedAll(let result): removedAll(result)
         case .removed(let node): removed(node)
         case .inQueue(let queue, let event): forward(event, to: queue)
+        case .predecessorYielded(let name): predecessorYielded(name)
         case .leaseEnded(let reason): leaseEnded(reason)
         case .paused(let step): paused(step)
         case .connected: connected()
@@ -248,7 +276,7 @@ struct MultiLockMachine: Sendable {
             actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             requestListings()
         case .createParents:
-            transition(to: .creatingParents(Array(repeating: nil, count: count)))
+            transition(to: .creatingParents(QueueResponses(count: count)))
             actions.append(.createParents(step: step))
         case .recover:
             resetQueues()
@@ -268,7 +296,7 @@ struct MultiLockMachine: Sendable {
     }
 
     private var emptyListings: Listings {
-        Listings(listed: Array(repeating: nil, count: count), layout: layout == nil ? .success(nil) : nil)
+        Listings(listed: QueueResponses(count: count), layout: layout == nil ? .success(nil) : nil)
     }
 
     private mutating func requestListings() {
