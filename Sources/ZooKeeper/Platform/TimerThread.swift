@@ -8,7 +8,7 @@ import Musl
 import Darwin
 #endif
 
-/// A single thread that runs all timers in the process, independently of Swift's cooperative pool.
+/// A thread that runs timers for the whole process, independently of Swift's cooperative pool.
 ///
 /// While that pool was busy, a task's 100 ms timer was measured to fire after 3.1 s, which is too late for a lock.
 ///
@@ -20,13 +20,17 @@ package final class TimerThread: Sendable {
     /// A bare closure would need an allocation to be stored in a generic type.
     fileprivate struct Body { let run: @Sendable () -> Void }
 
-    /// The shared instance. No timer can fire without the thread, so the first access blocks until it has started.
-    package static let shared: TimerThread = {
-        while !startIfPossible() { usleep(10_000) }
-        return instance
-    }()
+    /// Runs all ordinary timers. No timer can fire without the thread, so the first access blocks until it has started.
+    package static let shared: TimerThread = ordinary.started()
 
-    private static let instance = TimerThread()
+    /// Runs only the timers that stop holders, so that no other work can make one outlive its lease.
+    ///
+    /// Its bodies must not run a state machine, metrics, logging or application code, and may lock only mutexes that are
+    /// never held during any of those.
+    package static let leaseDeadlines: TimerThread = urgent.started()
+
+    private static let ordinary: TimerThread = TimerThread(name: "zk-timer")
+    private static let urgent: TimerThread = TimerThread(name: "zk-lease")
 
     private struct State {
         var timers = TimerHeap<Body>()
@@ -41,15 +45,23 @@ package final class TimerThread: Sendable {
     private static let longestSleep = Duration.seconds(1 << 25)
 
     private let state = PthreadLocked(State())
+    private let name: String
 
-    private init() {}
+    private init(name: String) { self.name = name }
 
-    /// Starts the thread unless it is running, and returns whether it is running now.
-    static func startIfPossible() -> Bool {
-        instance.state.withLock { state in
-            if !state.isRunning { state.isRunning = DetachedThread.startNow("zk-timer") { instance.run() } }
+    /// Starts both threads unless they are running, and returns whether they are running now.
+    static func startIfPossible() -> Bool { ordinary.start() && urgent.start() }
+
+    private func start() -> Bool {
+        state.withLock { state in
+            if !state.isRunning { state.isRunning = DetachedThread.startNow(name) { self.run() } }
             return state.isRunning
         }
+    }
+
+    private func started() -> TimerThread {
+        while !start() { usleep(10_000) }
+        return self
     }
 
     /// Runs `body` on the timer thread at `due`, or as soon as possible if that time has passed.

@@ -254,6 +254,7 @@ package final class Session: Sendable {
             return (core.requests.removeAll(), core.watches.removeAll(), status)
         }
         guard let ended else { return false }
+        stopAllHolders(sessionEnd: code)
         core.withLock(\.shutdown)?.finished.resolve(())
         notify(.ended(code))
         delegate?.sessionDidEnd(self)

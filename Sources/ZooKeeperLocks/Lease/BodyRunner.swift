@@ -10,9 +10,8 @@ protocol BodyRunner: AnyObject, Sendable {
     /// reported yet.
     func lossError(_ stage: BodyStage) -> LockError?
 
-    /// Registers `stop` to be called if the body must be cancelled because the resource is lost. Returns an ID for
-    /// ``removeStopHandler(_:)``.
-    func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID
+    /// Arranges for `body` to be cancelled if the resource is lost. Returns an ID for ``removeStopHandler(_:)``.
+    func addStopHandler(for body: RunningBody) -> BodyStopID
     func removeStopHandler(_ id: BodyStopID)
 
     /// See ``HeldResource/collect()``.
@@ -70,7 +69,7 @@ extension BodyRunner {
                 (false, false, nil, nil)
             let span = LockSpan.start("zookeeper.lock.hold", path)
             let running = RunningBody(holding: keys ?? self, through: client)
-            let stop = addStopHandler { running.cancel() }
+            let stop = addStopHandler(for: running)
             func begin(_ task: () -> Task<Void, any Error>) -> Task<Void, any Error> {
                 func inScope() -> Task<Void, any Error> { running.start { ReentrantScope.start(in: scope, task) } }
                 return span?.around(inScope) ?? inScope()
@@ -142,14 +141,16 @@ extension Lease: BodyRunner {
 
     var client: ZooKeeperClient { contender.client }
 
-    func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
-        let handler = holder.onLoss { [self] _ in
-            stop()
-            // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
-            if !isNested { holder.scheduleOverrunCheck(origin: origin) }
-        }
+    func addStopHandler(for body: RunningBody) -> BodyStopID {
+        let handler = holder.addLossHandler(
+            LossHandler(
+                stop: { _ in body.cancel() },
+                notify: { [self] _ in
+                    // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
+                    if !isNested { holder.scheduleOverrunCheck(origin: origin) }
+                }))
         guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
-        let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { stop() } }
+        let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { body.cancel() } }
         return BodyStopID(lossHandler: handler, observer: observer?.0)
     }
 

@@ -24,10 +24,10 @@ final class CancellationShield: Sendable {
         guard mayBegin else { throw CancellationError() }
         // The work may use a resource that an enclosing lock protects.
         let body = RunningBody.enclosing.last?.body
-        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { body?.cancel() }
+        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.stopping { body?.cancel() }
         defer { enclosingLoss?.end() }
         // A body that has only started the calling task shows that it depends on the work by cancelling that task.
-        let distantLoss = EnclosingLoss(in: RunningBody.enclosing, ignoring: lease, includingStarters: true)?.observe {
+        let distantLoss = EnclosingLoss(in: RunningBody.enclosing, ignoring: lease, includingStarters: true)?.stopping {
             [self] in
             if stage.withLock({ exchange(&$0, with: .enclosingLockLost) }) == .cancelled { body?.cancel() }
         }

@@ -10,8 +10,14 @@ protocol HeldResource: AnyObject, Sendable {
 
     func withHoldState<R: Sendable>(_ body: (inout HoldState<Event>) -> R) -> R
 
-    /// Ends the hold before it is released, by giving up the underlying claim and calling ``notifyLoss(_:)``.
+    /// Ends the hold before it is released, and notifies the holder.
     func endEarly(_ reason: LossReason)
+
+    /// Marks the resource as lost, and does nothing else. Returns `false` if the hold has already ended.
+    func recordLoss(_ reason: LossReason) -> Bool
+
+    /// Stops the holder, reports the loss and arranges the cleanup, as far as a recorded loss still needs that.
+    func finishLoss()
 
     /// Forcibly releases a resource whose holder exceeded `limit` and did not stop when it was notified.
     func forceRelease(after limit: Duration)
@@ -23,27 +29,13 @@ protocol HeldResource: AnyObject, Sendable {
     // specializes them for each type.
     var isReleased: Bool { get }
     func collect() -> Bool
-    func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int
+    func addLossHandler(_ handler: LossHandler) -> Int
     func removeLossHandler(_ key: Int)
     func events() -> AsyncStream<Event>
 }
 
 extension HeldResource {
     var isReleased: Bool { withHoldState { $0.isReleased } }
-
-    /// Calls `handler` once when the resource is lost, or immediately if it already has been.
-    @discardableResult
-    func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int {
-        let (key, loss) = withHoldState { $0.add(.init(notify: handler)) }
-        if let loss { handler(loss) }
-        return key
-    }
-
-    func removeLossHandler(_ key: Int) {
-        // Release the handler, and everything that it captures, outside the mutex.
-        let handler = withHoldState { $0.removeLossHandler(key) }
-        _ = handler
-    }
 
     /// Calls `handler` once when the resource is released, or immediately if it already has been.
     ///
@@ -76,14 +68,12 @@ extension HeldResource {
         for stream in withHoldState({ $0.record(event) }) { stream.yield(event) }
     }
 
-    /// Records a loss and notifies all listeners, at most once. One of the handlers cancels the body.
-    func notifyLoss(_ reason: LossReason) { withHoldState { $0.recordLoss(reason) }?.notify() }
-
     /// Records the release, finishes the event streams and cancels the timers.
     ///
     /// - Returns: `false` if the resource has already been released.
     func markReleased() -> Bool {
         guard let release = withHoldState({ $0.release() }) else { return false }
+        if release.hasPendingLoss { finishLoss() }
         release.hold?.ended(by: nil)
         for timer in release.timers { TimerThread.shared.cancel(timer) }
         for stream in release.streams { stream.finish() }

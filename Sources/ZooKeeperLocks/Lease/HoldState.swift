@@ -7,13 +7,12 @@ import ZooKeeper
 /// This value is stored in the holder's own state, under the holder's mutex. Its methods return any work that must be
 /// done outside that mutex; see ``HeldResource``.
 struct HoldState<Event: HoldEvent>: Sendable {
-    // Swift allocates a reabstraction thunk for a bare closure that is stored in a generic container.
-    struct LossHandler: Sendable { let notify: @Sendable (LossReason) -> Void }
-
     typealias Stream = AsyncStream<Event>.Continuation
 
     private(set) var loss: LossReason?
     private(set) var isReleased = false
+    /// The steps of a loss that no thread has begun yet.
+    private var pending: (stop: Bool, report: Bool) = (false, false)
     var bodyStage = BodyStage.notStarted
     var collection = GrantCollection.collected
     /// Set if the resource was lost without a body, and so is deleted even if the session recovers.
@@ -84,32 +83,33 @@ struct HoldState<Event: HoldEvent>: Sendable {
 
     // MARK: End
 
-    /// The streams and handlers to notify of a loss.
-    struct Loss: Sendable {
-        let reason: LossReason
-        fileprivate let streams: [Stream]
-        fileprivate let handlers: [LossHandler]
-        fileprivate let hold: ObservedHold?
+    var hasStreams: Bool { !streams.isEmpty }
 
-        func notify() {
-            hold?.ended(by: reason)
-            // Notify the streams first, because one of the handlers cancels the body, which may be waiting for this
-            // event.
-            for stream in streams {
-                stream.yield(.lost(reason))
-                stream.finish()
-            }
-            for handler in handlers { handler.notify(reason) }
-        }
+    /// Records the loss, and returns `false` if the hold has already ended.
+    mutating func recordLoss(_ reason: LossReason) -> Bool {
+        guard loss == nil, !isReleased else { return false }
+        (loss, pending) = (reason, (true, true))
+        return true
     }
 
-    /// Records the loss and returns the listeners to notify, or `nil` if the hold has already ended.
-    mutating func recordLoss(_ reason: LossReason) -> Loss? {
-        guard loss == nil, !isReleased else { return nil }
-        loss = reason
-        defer { (streams, lossHandlers, hold) = ([:], SmallDictionary(), nil) }
-        return Loss(
-            reason: reason, streams: Array(streams.values), handlers: lossHandlers.entries.map(\.value), hold: hold)
+    /// Returns the step that stops the holder, to the first caller after a loss.
+    mutating func takeStop() -> HolderStop<Event>? {
+        guard let loss, exchange(&pending.stop, with: false) else { return nil }
+        defer { streams = [:] }
+        return HolderStop(
+            reason: loss, streams: Array(streams.values), handlers: lossHandlers.entries.compactMap { $0.value.stop })
+    }
+
+    /// Returns the step that reports the loss, to the first caller after it.
+    mutating func takeReport() -> LossReport? {
+        guard let loss, exchange(&pending.report, with: false) else { return nil }
+        return LossReport(
+            reason: loss, handlers: lossHandlers.entries.compactMap { $0.value.notify }, hold: hold.take())
+    }
+
+    /// Returns the loss handlers, which can retain the holder, so that the caller frees them outside the mutex.
+    mutating func removeLossHandlers() -> SmallDictionary<Int, LossHandler> {
+        exchange(&lossHandlers, with: SmallDictionary())
     }
 
     /// The streams to finish, timers to cancel and handlers to call after a release.
@@ -118,18 +118,21 @@ struct HoldState<Event: HoldEvent>: Sendable {
         var timers: [TimerThread.ID] = []
         var handlers: [@Sendable () -> Void] = []
         var hold: ObservedHold?
+        /// Whether the release has overtaken the steps of a loss, which it must then perform.
+        var hasPendingLoss: Bool = false
     }
 
     /// Records the release. Returns `nil` if it has already been recorded.
     mutating func release() -> Release? {
         guard !isReleased else { return nil }
         isReleased = true
-        defer { hold = nil }
-        guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return Release(hold: hold) }
-        defer { (streams, timers, releaseHandlers) = ([:], [], []) }
-        return Release(
-            streams: Array(streams.values), timers: timers.map(\.id), handlers: releaseHandlers.map(\.handler),
-            hold: hold)
+        var release = Release(hasPendingLoss: pending.stop || pending.report)
+        if !pending.report { release.hold = hold.take() }
+        guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return release }
+        if !pending.stop { release.streams = Array(exchange(&streams, with: [:]).values) }
+        (release.timers, release.handlers) = (timers.map(\.id), releaseHandlers.map(\.handler))
+        (timers, releaseHandlers) = ([], [])
+        return release
     }
 
     /// Stores a timer so that the release cancels it. Returns `false` if the release has already happened.

@@ -23,16 +23,21 @@ protocol LeaseHolder: HeldResource where Event == LeaseEvent {
 extension LeaseHolder {
     func releaseUncollected() { requestRelease() }
 
-    /// Notifies all listeners of a loss, and arranges for any remaining znodes to be deleted once the lease has
-    /// expired.
+    func recordLoss(_ reason: LossReason) -> Bool { withHoldState { $0.recordLoss(reason) } }
+
+    /// Notifies all listeners of a loss, unless the hold has already ended.
     func handleLoss(_ reason: LossReason) {
-        if let session = contender.session { onRelease(session.delayShutdownForStoppingHolder()) }
-        if let loss = withHoldState({ $0.recordLoss(reason) }) {
-            // Log first, so that the cause precedes whatever the application logs when it is notified.
+        _ = recordLoss(reason)
+        finishLoss()
+    }
+
+    /// Finishes the loss of a lease, and arranges for any remaining znodes to be deleted once it has expired.
+    func finishLossOfLease() {
+        let reason = performLossSteps { reason in
+            if let session = contender.session { onRelease(session.delayShutdownForStoppingHolder()) }
             logLoss(reason)
-            loss.notify()
         }
-        cleanUp(after: reason, validUntil: contender.validUntil) { $0.requestRelease() }
+        if let reason { cleanUp(after: reason, validUntil: contender.validUntil) { $0.requestRelease() } }
     }
 
     private func logLoss(_ reason: LossReason) {

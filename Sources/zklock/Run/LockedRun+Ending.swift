@@ -42,7 +42,7 @@ extension LockedRun {
 
     /// Rejoins the queue after leadership was lost. By this point, all processes of the previous term have exited.
     mutating func rejoinElection() {
-        for timer in fallbackKillTimers { TimerThread.shared.cancel(timer) }
+        for timer in fallbackKillTimers { TimerThread.leaseDeadlines.cancel(timer) }
         guardian.stopDeadlineUpdates()
         (loss, isStopping, queue, ownNode, fallbackKillTimers, usedFallbackKill) = (nil, false, nil, nil, [], false)
         isAnnounced = false

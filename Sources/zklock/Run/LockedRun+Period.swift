@@ -81,7 +81,7 @@ extension LockedRun {
     ///
     /// - Returns: `ending`, unless the command succeeded and that could not be recorded, or zklock received SIGINT.
     mutating func finish(_ attempt: JobAttempt, _ ending: RunOutcome) async -> RunOutcome {
-        for timer in fallbackKillTimers { TimerThread.shared.cancel(timer) }
+        for timer in fallbackKillTimers { TimerThread.leaseDeadlines.cancel(timer) }
         var ending = ending
         if ending == .exit(0), !attempt.lease.isHeld {
             stopReason = "lost the lock before the completion could be recorded"

@@ -180,12 +180,12 @@ extension LockedRun {
         let margin = RunPlan.margin(of: timeout)
         let due = ContinuousClock.now + (isLeaseExpired ? margin / 2 : plan.killAfter + margin)
         fallbackKillTimers += [
-            TimerThread.shared.schedule(at: due) { [guardian, continuation] in
+            TimerThread.leaseDeadlines.schedule(at: due) { [guardian, continuation] in
                 continuation.yield(.fallbackKill)
                 ProcessTree.signalDescendants(SIGKILL, sparing: guardian.pid)
                 kill(guardian.pid, SIGCONT)
             },
-            TimerThread.shared.schedule(at: due + Self.guardianKillDelay) {
+            TimerThread.leaseDeadlines.schedule(at: due + Self.guardianKillDelay) {
                 ProcessTree.signalDescendants(SIGKILL)
             },
         ]

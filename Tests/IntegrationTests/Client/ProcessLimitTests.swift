@@ -160,11 +160,13 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Returns once the timer thread has opened its file descriptor.
+    /// Returns once the timer threads have opened their file descriptors.
     private static func startTimer() async {
-        let hasFired = Promise<Void>()
-        TimerThread.shared.schedule(at: .now) { hasFired.resolve(()) }
-        await hasFired.value()
+        for timers in [TimerThread.shared, .leaseDeadlines] {
+            let hasFired = Promise<Void>()
+            timers.schedule(at: .now) { hasFired.resolve(()) }
+            await hasFired.value()
+        }
     }
 
     private static var inheritable: Set<Int32> { Set((0..<1024).filter { fcntl($0, F_GETFD) == 0 }) }

@@ -2,15 +2,19 @@ import _ZooKeeperMutex
 
 /// Cancels the tasks of a client's bodies, on threads that the client does not depend on.
 ///
-/// Cancellation handlers run application code, which must not be able to block the event loop or the timer thread. When
+/// Cancellation handlers run application code, which must not be able to block the event loop or a timer thread. When
 /// a lease ends, all holders of the session are cancelled together, and starting a thread for each would delay the last
 /// ones past the end of the lease. One thread therefore cancels them in turn, and more threads join it only if it falls
 /// behind.
 package final class BodyCancellations: Sendable {
+    private enum Job {
+        case cancel(Task<Void, any Error>)
+        case notify(@Sendable () -> Void)
+    }
+
     private struct State {
-        /// The tasks to cancel, in order.
-        var queue: ArraySlice<Task<Void, any Error>> = []
-        /// The number of tasks that threads have taken from the queue so far.
+        var queue: ArraySlice<Job> = []
+        /// The number of jobs that threads have taken from the queue so far.
         var takenCount = 0
         var threadCount = 0
         var isCheckScheduled = false
@@ -34,9 +38,18 @@ package final class BodyCancellations: Sendable {
     }
 
     /// Cancels `task` on another thread. Never blocks.
-    func deliver(to task: Task<Void, any Error>) {
+    func deliver(to task: Task<Void, any Error>) { enqueue(.cancel(task)) }
+
+    /// Runs `notify` like a cancellation. Use it to resume a holder's tasks, which waits for any cancellation handler
+    /// that one of them is running.
+    package func deliver(_ notify: @escaping @Sendable () -> Void) {
+        announce()
+        enqueue(.notify(notify))
+    }
+
+    private func enqueue(_ job: Job) {
         let needsThread = state.withLock { state in
-            state.queue.append(task)
+            state.queue.append(job)
             guard state.threadCount == 0 else {
                 scheduleCheck(&state)
                 return false
@@ -53,9 +66,12 @@ package final class BodyCancellations: Sendable {
     }
 
     private func startThread() {
-        DetachedThread.start("zk-stop") { [self] in
-            while let task = takeNext() {
-                task.cancel()
+        DetachedThread.start("zk-stop", retryingOn: .leaseDeadlines) { [self] in
+            while let job = takeNext() {
+                switch job {
+                case .cancel(let task): task.cancel()
+                case .notify(let notify): notify()
+                }
                 let delivered = state.withLock { state in
                     state.pendingCount -= 1
                     return state.pendingCount == 0 ? state.delivered.take() : nil
@@ -65,24 +81,24 @@ package final class BodyCancellations: Sendable {
         }
     }
 
-    /// Returns the next task, or `nil` if the calling thread must exit.
-    private func takeNext() -> Task<Void, any Error>? {
+    /// Returns the next job, or `nil` if the calling thread must exit.
+    private func takeNext() -> Job? {
         state.withLock { state in
-            guard let task = state.queue.popFirst() else {
+            guard let job = state.queue.popFirst() else {
                 // A slice retains the elements that were removed from it.
                 state.queue = []
                 state.threadCount -= 1
                 return nil
             }
             state.takenCount += 1
-            return task
+            return job
         }
     }
 
     private func scheduleCheck(_ state: inout State) {
         guard !state.isCheckScheduled else { return }
         state.isCheckScheduled = true
-        TimerThread.shared.schedule(at: .now + checkInterval) { [self, taken = state.takenCount] in
+        TimerThread.leaseDeadlines.schedule(at: .now + checkInterval) { [self, taken = state.takenCount] in
             addThreads(takenBefore: taken)
         }
     }

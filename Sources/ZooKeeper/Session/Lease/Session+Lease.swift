@@ -1,10 +1,8 @@
 import _ZooKeeperMutex
 
-/// Renews the session's lease by sending requests often enough for ``LeaseClock`` to extend it, and notifies holders
-/// when the lease ends.
+/// Renews the session's lease by sending requests often enough for ``LeaseClock`` to extend it.
 ///
-/// Renewal runs on the timer thread, never on Swift's cooperative pool, because the pool may be occupied by the tasks
-/// that need to be stopped.
+/// Renewal runs on the timer thread, never on Swift's cooperative pool, which the holders' work may occupy.
 extension Session {
     /// The maximum number of `check` operations in a heartbeat. A heartbeat is a single transaction that a quorum must
     /// commit.
@@ -38,11 +36,10 @@ extension Session {
     ///
     /// - Parameters:
     ///   - confirmed: Whether the grant requires a confirmed lease.
-    ///   - onEnd: The handler for a znode that holds a grant. It is called at most once, when only the stop margin of
-    ///     the lease remains or when the znode is found to have been deleted. It runs on the timer thread or the event
-    ///     loop's thread.
+    ///   - onEnd: The handler for a znode that holds a grant. It is called when only the stop margin of the lease
+    ///     remains, when the session ends, or when the znode is found to have been deleted.
     package func startMonitoring(
-        _ node: NodePath, confirmed: Bool = false, onEnd: (@Sendable (GrantEndReason) -> Void)?
+        _ node: NodePath, confirmed: Bool = false, onEnd: (@Sendable (GrantEvent) -> Void)?
     ) -> MonitoredNodeID {
         core.withLock { core in
             let id = core.lease.add(MonitoredNode(node: node, needsConfirmedLease: confirmed, onEnd: onEnd))
@@ -80,12 +77,11 @@ extension Session {
 
     // MARK: The timer
 
-    /// Schedules the timer for the next renewal request or lease deadline, whichever is due first.
+    /// Schedules the timers for the lease's deadline and for the next renewal request.
     func scheduleRenewal(_ core: inout Core) {
-        if case .ended = core.connectionStatus { return }
-        var next = core.connectionStatus == .connected ? core.lease.nextRequestTime ?? .now : nil
-        if let deadline = core.lease.deadline { next = min(next ?? deadline, deadline) }
-        guard let due = next else { return }
+        scheduleDeadline(&core)
+        guard core.connectionStatus == .connected else { return }
+        let due = core.lease.nextRequestTime ?? .now
         if let timer = core.lease.timer {
             guard due < timer.due else { return }
             TimerThread.shared.cancel(timer.id)
@@ -106,16 +102,14 @@ extension Session {
     ///   because it would otherwise schedule a second timer alongside its replacement.
     private func renewLease(_ timer: UInt64) {
         let now = Uptime.now
-        let (ended, request) = core.withLock { core -> ([@Sendable (GrantEndReason) -> Void], RenewalRequest?) in
-            guard core.lease.timer?.number == timer else { return ([], nil) }
+        let request = core.withLock { core -> RenewalRequest? in
+            guard core.lease.timer?.number == timer else { return nil }
             core.lease.timer = nil
             reportPendingSize(&core)
-            let ended = core.lease.endExpiredGrants(at: now)
             let request = core.connectionStatus == .connected ? nextRenewalRequest(at: now, &core) : nil
             scheduleRenewal(&core)
-            return (ended, request)
+            return request
         }
-        for onEnd in ended { onEnd(.leaseEnded) }
         switch request {
         case .read: submit(.exists(.root, watch: nil), deadline: .now + timeout) { _ in }
         case .heartbeat(let nodes, let unreadable):

@@ -57,10 +57,14 @@ extension Session {
         /// Whether the grant ends with the confirmed lease, even if a provisional one lasts longer.
         var needsConfirmedLease = false
         /// Called when the grant ends. This is `nil` if the znode does not hold a grant yet.
-        var onEnd: (@Sendable (GrantEndReason) -> Void)?
+        var onEnd: (@Sendable (GrantEvent) -> Void)?
     }
 
-    package enum GrantEndReason: Hashable, Sendable {
+    package enum GrantEvent: Hashable, Sendable {
+        /// The lease is ending, or the session has ended with this code. Every holder receives this before the first
+        /// receives ``leaseEnded`` or the session's own event. The handler may only stop the holder, under the rules of
+        /// ``TimerThread/leaseDeadlines``.
+        case mustStop(sessionEnd: ZooKeeperError.Code?)
         case leaseEnded
         case nodeDeleted
     }
@@ -119,6 +123,8 @@ extension Session {
         private var confirmedGrantCount = 0
         var timer: (id: TimerThread.ID, due: Uptime, number: UInt64)?
         var timersSet: UInt64 = 0
+        /// The timer on ``TimerThread/leaseDeadlines``. It is not moved when the lease is extended.
+        var deadlineTimer: (id: TimerThread.ID, due: Uptime)?
         var lastRequestTime: Uptime?
         /// When the most recent heartbeat was requested.
         var lastHeartbeat: Uptime?
@@ -272,12 +278,18 @@ extension Session {
         }
 
         /// Ends the grants whose deadline has passed, and returns the handlers to call.
-        mutating func endExpiredGrants(at now: Uptime) -> [@Sendable (GrantEndReason) -> Void] {
+        mutating func endExpiredGrants(at now: Uptime) -> [@Sendable (GrantEvent) -> Void] {
             guard let first = deadline, first <= now else { return [] }
-            let endsAll = deadline(confirmed: false).map { $0 <= now } ?? true
-            var ended: [@Sendable (GrantEndReason) -> Void] = []
+            return endGrants(onlyConfirmed: deadline(confirmed: false).map { $0 > now } ?? false)
+        }
+
+        /// Ends all grants, or those that need a confirmed lease, and returns the handlers to call.
+        mutating func endGrants(onlyConfirmed: Bool = false) -> [@Sendable (GrantEvent) -> Void] {
+            var ended: [@Sendable (GrantEvent) -> Void] = []
             monitoredNodes.update { monitoredNode in
-                guard let onEnd = monitoredNode.onEnd, endsAll || monitoredNode.needsConfirmedLease else { return }
+                guard let onEnd = monitoredNode.onEnd, !onlyConfirmed || monitoredNode.needsConfirmedLease else {
+                    return
+                }
                 ended.append(onEnd)
                 monitoredNode.onEnd = nil
             }

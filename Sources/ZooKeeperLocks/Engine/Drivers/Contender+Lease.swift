@@ -49,9 +49,12 @@ extension Contender: LeaseHolder {
     func lose(_ reason: LossReason) {
         // After a pause of the process, the deletion that the end of the session caused can arrive before anything has
         // noticed the expiry.
-        let reason = reason == .nodeDeleted && validUntil <= .now ? .leaseExpired : reason
+        handleLoss(reason == .nodeDeleted && validUntil <= .now ? .leaseExpired : reason)
+    }
+
+    func finishLoss() {
         // With a shared contender, each turn has its own lease and handles the cleanup after a loss.
-        configuration.turns == nil ? handleLoss(reason) : notifyLoss(reason)
+        if configuration.turns == nil { finishLossOfLease() } else { performLossSteps() }
     }
 
     /// Verifies that the lease is held, with one quorum write that checks that the contender's znodes exist.
@@ -166,8 +169,10 @@ extension Contender: LeaseHolder {
     func requestRelease() -> Bool {
         // Mark the lease as released first, because deleting the znode can take longer than the lease lasts.
         guard markReleased() else { return false }
-        if state.withLock({ $0.holdState.loss != nil }), case let end = Uptime(validUntil), end <= .now {
-            state.withLock { $0.expiredAt = end }
+        if let loss = state.withLock({ $0.holdState.loss }) {
+            if case let end = Uptime(validUntil), end <= .now { state.withLock { $0.expiredAt = end } }
+            // The holder is stopped before the machine is notified, and a lost lock must not be handed over.
+            driver.endLease(loss)
         }
         driver.release()
         return true

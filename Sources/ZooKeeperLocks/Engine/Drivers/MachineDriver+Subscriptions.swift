@@ -16,34 +16,38 @@ extension MachineDriver {
     func syncSubscriptions(of entry: Entry?) {
         guard let entry else { return }
         var (new, old) = (Subscriptions(), Subscriptions())
-        withCore { core in
+        let holder = withCore { core in
             new = core.machine.subscriptions
             swap(&old, &core.subscriptions)
             core.subscriptions = new
+            return new.isHeld ? core.contender : nil
         }
         if new.predecessors != old.predecessors {
             var listeners = new.predecessors.map { _, name in
-                entry.services.localHandoff.listen(to: name) { name in
-                    // The znodes that one transaction has created can have the same name in several queues.
-                    for queue in 0..<entry.driver.queueCount { entry.post(.inQueue(queue, .predecessorYielded(name))) }
-                }
+                entry.services.localHandoff.listen(to: name) { entry.post(.predecessorYielded($0)) }
             }
             withCore { swap(&$0.listeners, &listeners) }
             listeners.forEach(entry.services.localHandoff.stopListening)
         }
         if new.heartbeatNodes != old.heartbeatNodes || new.isHeld != old.isHeld {
-            var monitored = new.heartbeatNodes.map { startMonitoring($1, in: $0, isHeld: new.isHeld, entry) }
+            var monitored = new.heartbeatNodes.map { startMonitoring($1, in: $0, for: holder, entry) }
             withCore { swap(&$0.monitoredNodes, &monitored) }
             monitored.forEach(entry.session.stopMonitoring)
         }
     }
 
-    private func startMonitoring(_ name: String, in queue: Int, isHeld: Bool, _ entry: Entry) -> Session.MonitoredNodeID
+    private func startMonitoring(_ name: String, in queue: Int, for holder: Contender?, _ entry: Entry)
+        -> Session.MonitoredNodeID
     {
         let node = node(name, in: queue)
-        guard isHeld else { return entry.session.startMonitoring(node, onEnd: nil) }
-        return entry.session.startMonitoring(node, confirmed: configuration.waitsForConfirmedLease) { end in
-            entry.post(end == .leaseEnded ? .leaseEnded(.leaseExpired) : .inQueue(queue, .nodeMissing(name)))
+        guard let holder else { return entry.session.startMonitoring(node, onEnd: nil) }
+        return entry.session.startMonitoring(node, confirmed: configuration.waitsForConfirmedLease) { event in
+            switch event {
+            // This bypasses the driver, which another thread may be running.
+            case .mustStop(let sessionEnd): holder.stop(because: LossReason(sessionEnd: sessionEnd))
+            case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
+            case .nodeDeleted: entry.post(.inQueue(queue, .nodeMissing(name)))
+            }
         }
     }
 

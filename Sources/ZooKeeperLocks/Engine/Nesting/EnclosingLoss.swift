@@ -42,12 +42,18 @@ final class EnclosingLoss: Sendable {
     @discardableResult
     func observe(_ stopWaiting: @escaping @Sendable () -> Void) -> EnclosingLoss {
         state.withLock { $0.stopWaiting = stopWaiting }
-        let handlers = state.withLock { $0.resources }.map { resource in
-            resource.onLoss { [self] _ in
+        return add(
+            LossHandler(notify: { [self] _ in
                 state.withLock { $0.hasOccurred = true }
                 notifyAgain()
-            }
-        }
+            }))
+    }
+
+    /// Like ``observe(_:)``, for a closure that cancels a body; see ``LossHandler/stop``.
+    func stopping(_ stop: @escaping @Sendable () -> Void) -> EnclosingLoss { add(LossHandler(stop: { _ in stop() })) }
+
+    private func add(_ handler: LossHandler) -> EnclosingLoss {
+        let handlers = state.withLock { $0.resources }.map { $0.addLossHandler(handler) }
         state.withLock { $0.handlers = handlers }
         return self
     }

@@ -75,8 +75,8 @@ extension ClaimedBatch: BodyRunner, BodyGrant {
         }
     }
 
-    func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
-        BodyStopID(lossHandler: onLoss { _ in stop() })
+    func addStopHandler(for body: RunningBody) -> BodyStopID {
+        BodyStopID(lossHandler: addLossHandler(LossHandler(stop: { _ in body.cancel() })))
     }
 
     func removeStopHandler(_ id: BodyStopID) { removeLossHandler(id.lossHandler) }

@@ -33,9 +33,13 @@ struct ClaimRemoval: Sendable {
     ///
     /// - Parameter done: Called once, when the last removal has finished.
     static func start(_ removals: [ClaimRemoval], _ done: @escaping @Sendable () -> Void = {}) {
+        start(removals[...], done)
+    }
+
+    private static func start(_ removals: ArraySlice<ClaimRemoval>, _ done: @escaping @Sendable () -> Void) {
         let first = removals.prefix(maximumInFlight)
         guard !first.isEmpty else { return done() }
-        let remaining = Array(removals.dropFirst(maximumInFlight))
+        let remaining = removals.dropFirst(maximumInFlight)
         let count = Countdown(first.count)
         for removal in first {
             removal.start { if count.decrement() { start(remaining, done) } }

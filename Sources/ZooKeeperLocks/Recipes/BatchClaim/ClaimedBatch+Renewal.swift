@@ -16,6 +16,7 @@ extension ClaimedBatch {
         for index in claimed.indices {
             let monitoredNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
                 switch end {
+                case .mustStop(let sessionEnd): self?.stop(because: LossReason(sessionEnd: sessionEnd))
                 case .leaseEnded: self?.endEarly(.leaseExpired)
                 case .nodeDeleted: self?.loseItem(index)
                 }
@@ -72,17 +73,16 @@ extension ClaimedBatch {
 
     private func loseItem(_ index: Int) {
         let event = ClaimEvent.itemLost(items[index].id)
-        let outcome = core.withLock {
-            core -> (streams: [HoldState<ClaimEvent>.Stream], loss: HoldState<ClaimEvent>.Loss?)? in
-            guard core.itemStates[index] == .held else { return nil }
-            core.itemStates[index] = .lost(.nodeDeleted)
+        let (streams, isLast) = core.withLock { core -> ([HoldState<ClaimEvent>.Stream]?, Bool) in
+            guard core.itemStates[index] == .held else { return (nil, false) }
+            core.end(index, as: .lost(.nodeDeleted))
             core.heartbeatNodes[index] = nil
-            return (core.holdState.record(event), core.holdsAnyItem ? nil : core.holdState.recordLoss(.nodeDeleted))
+            return (core.holdState.record(event), !core.holdsAnyItem && core.holdState.recordLoss(.nodeDeleted))
         }
-        guard let (streams, loss) = outcome else { return }
+        guard let streams else { return }
         logLoss(of: [index], .nodeDeleted)
         for stream in streams { stream.yield(event) }
-        if let loss { handleLoss(loss) } else { withHoldState(\.hold)?.recordPartialLoss(.nodeDeleted) }
+        if isLast { finishLoss() } else { withHoldState(\.hold)?.recordPartialLoss(.nodeDeleted) }
     }
 
     private func logLoss(of indices: [Int], _ reason: LossReason) {
@@ -93,14 +93,6 @@ extension ClaimedBatch {
                 recipe: .batchClaim,
                 name: recipe.options.metricsName, label: label, item: first.id, count: indices.count,
                 context: logContext))
-    }
-
-    /// Notifies observers that the batch is lost, and schedules the removal of its claims for when the lease has ended.
-    private func handleLoss(_ loss: HoldState<ClaimEvent>.Loss) {
-        onRelease(session.delayShutdownForStoppingHolder())
-        stopRenewal()
-        loss.notify()
-        cleanUp(after: loss.reason, validUntil: validUntil) { $0.removeUnreleased() }
     }
 
     /// Removes all unreleased claims as unfinished, and returns how many there were. Later calls remove nothing.
@@ -133,14 +125,27 @@ extension ClaimedBatch: HeldResource {
     }
 
     func endEarly(_ reason: LossReason) {
-        let (lost, loss) = core.withLock { core -> ([Int], HoldState<ClaimEvent>.Loss?) in
-            let held = core.itemStates.indices.filter { core.itemStates[$0] == .held }
-            for index in held { core.itemStates[index] = .lost(reason) }
-            return (held, held.isEmpty ? nil : core.holdState.recordLoss(reason))
+        _ = recordLoss(reason)
+        finishLoss()
+    }
+
+    func recordLoss(_ reason: LossReason) -> Bool {
+        core.withLock { core in
+            guard core.holdsAnyItem else { return false }
+            core.lostItems = core.itemStates.indices.filter { core.itemStates[$0] == .held }
+            for index in core.lostItems { core.end(index, as: .lost(reason)) }
+            return core.holdState.recordLoss(reason)
         }
-        guard let loss else { return }
-        logLoss(of: lost, reason)
-        handleLoss(loss)
+    }
+
+    /// Also schedules the removal of the claims for when the lease has ended.
+    func finishLoss() {
+        let reason = performLossSteps { reason in
+            logLoss(of: core.withLock(\.lostItems), reason)
+            onRelease(session.delayShutdownForStoppingHolder())
+            stopRenewal()
+        }
+        if let reason { cleanUp(after: reason, validUntil: validUntil) { $0.removeUnreleased() } }
     }
 
     func forceRelease(after limit: Duration) {

@@ -35,7 +35,11 @@ public final class ClaimedBatch: Sendable {
     }
 
     struct Core {
-        var itemStates: [ItemState]
+        private(set) var itemStates: [ItemState]
+        private var heldCount: Int
+        private var releasedCount: Int = 0
+        /// The items that were lost together with the batch.
+        var lostItems: [Int] = []
         var holdState = HoldState<ClaimEvent>()
         var heartbeatNodes: [Int: Session.MonitoredNodeID] = [:]
         var observer: Session.ObserverID?
@@ -46,8 +50,16 @@ public final class ClaimedBatch: Sendable {
         /// The items that were held when the body finished, or `nil` until then.
         var heldWhenBodyFinished: Set<Int>?
 
-        var holdsAnyItem: Bool { itemStates.contains(.held) }
-        var isAllReleased: Bool { itemStates.allSatisfy { $0 == .released } }
+        init(count: Int) { (itemStates, heldCount) = (Array(repeating: .held, count: count), count) }
+
+        /// Ends the hold on an item that has not been released.
+        mutating func end(_ index: Int, as state: ItemState) {
+            if exchange(&itemStates[index], with: state) == .held { heldCount -= 1 }
+            if state == .released { releasedCount += 1 }
+        }
+
+        var holdsAnyItem: Bool { heldCount > 0 }
+        var isAllReleased: Bool { releasedCount == itemStates.count }
         /// The items whose claims still have to be removed.
         var pendingRemovals: [Int] {
             isForciblyReleased ? [] : itemStates.indices.filter { itemStates[$0] != .released }
@@ -74,7 +86,7 @@ public final class ClaimedBatch: Sendable {
         // Compare names by their bytes, as the server does.
         indices = Dictionary(
             uniqueKeysWithValues: claimed.enumerated().map { (NodePath(unchecked: $1.item.id), $0) })
-        core = Locked(Core(itemStates: claimed.map { _ in .held }))
+        core = Locked(Core(count: claimed.count))
         // An empty batch holds nothing.
         if claimed.isEmpty { _ = markReleased() }
     }
@@ -245,7 +257,7 @@ public final class ClaimedBatch: Sendable {
             for index in indices where core.itemStates[index] != .released {
                 let state = core.itemStates[index]
                 let isLost = isClosing ? state != .lost(.clientClosed) : state != .held || loss != nil
-                core.itemStates[index] = .released
+                core.end(index, as: .released)
                 if let monitoredNode = core.heartbeatNodes.removeValue(forKey: index) {
                     monitoredNodes.append(monitoredNode)
                 }

@@ -44,6 +44,8 @@ final class LocalTurn: LeaseHolder {
     /// Notifies the holder that the lease is lost. The turn itself ends later.
     func endEarly(_ reason: LossReason) { handleLoss(reason) }
 
+    func finishLoss() { finishLossOfLease() }
+
     @discardableResult
     func requestRelease() -> Bool {
         guard markReleased() else { return false }

@@ -158,7 +158,8 @@ final class ProcessTurns: Sendable {
                 state.machine.granted(node, czxid: grant.own.czxid, hasWaited: state.lastContendedNode == node)
                 return prepare(&state)
             }
-            contender.onLoss { [self] in lost(node, $0) }
+            _ = contender.addLossHandler(
+                LossHandler(stop: { [self] in stopTurn(on: node, because: $0) }, notify: { [self] in lost(node, $0) }))
             // The contender's machine is still busy with the grant; see ``MachineDriver/post(_:of:)``.
             contender.driver.whenIdle { [self] in
                 perform(work)
@@ -195,6 +196,11 @@ final class ProcessTurns: Sendable {
             return state.holder?.turn.node == node ? state.holder : nil
         }
         holder?.notify(event)
+    }
+
+    /// A turn that begins later finds the loss in its contender.
+    private func stopTurn(on node: Int, because reason: LossReason) {
+        state.withLock { $0.holder?.turn.node == node ? $0.holder : nil }?.stop(because: reason)
     }
 
     private func lost(_ node: Int, _ reason: LossReason) {

@@ -1,0 +1,88 @@
+import ZooKeeper
+
+/// What to do when a resource is lost.
+struct LossHandler: Sendable {
+    /// Cancels a body. It must follow the rules of ``TimerThread/leaseDeadlines``.
+    var stop: (@Sendable (LossReason) -> Void)?
+    /// Does any other work, possibly much later.
+    var notify: (@Sendable (LossReason) -> Void)?
+}
+
+/// The first step of a loss, which ends the holder's event streams and cancels its bodies.
+struct HolderStop<Event: HoldEvent>: Sendable {
+    let reason: LossReason
+    let streams: [HoldState<Event>.Stream]
+    let handlers: [@Sendable (LossReason) -> Void]
+
+    func perform() {
+        // Notify the streams first, because a body may be waiting for this event.
+        for stream in streams {
+            stream.yield(.lost(reason))
+            stream.finish()
+        }
+        for handler in handlers { handler(reason) }
+    }
+}
+
+/// The second step of a loss, which can block in the metrics backend or run state machines.
+struct LossReport: Sendable {
+    let reason: LossReason
+    let handlers: [@Sendable (LossReason) -> Void]
+    let hold: ObservedHold?
+}
+
+/// A loss first stops the holder, and is then reported. Each step runs once, on the first thread that reaches it.
+extension HeldResource {
+    /// Calls `handler` once when the resource is lost, or immediately if it already has been.
+    func addLossHandler(_ handler: LossHandler) -> Int {
+        let (key, loss) = withHoldState { $0.add(handler) }
+        if let loss {
+            handler.stop?(loss)
+            handler.notify?(loss)
+        }
+        return key
+    }
+
+    /// Adds a handler that need not run before the lease expires.
+    @discardableResult
+    func onLoss(_ notify: @escaping @Sendable (LossReason) -> Void) -> Int {
+        addLossHandler(LossHandler(notify: notify))
+    }
+
+    func removeLossHandler(_ key: Int) {
+        // Release the handler, and everything that it captures, outside the mutex.
+        let handler = withHoldState { $0.removeLossHandler(key) }
+        _ = handler
+    }
+
+    /// Records a loss and stops the holder, without blocking. A call of ``finishLoss()`` must follow on another thread.
+    func stop(because reason: LossReason) {
+        guard recordLoss(reason) else { return }
+        guard withHoldState({ $0.hasStreams }) else { return stopHolder() }
+        client.bodyCancellations.deliver { [self] in stopHolder() }
+    }
+
+    private func stopHolder() { withHoldState { $0.takeStop() }?.perform() }
+
+    /// Performs the steps of a recorded loss that no other thread has begun.
+    ///
+    /// - Parameter begin: Logs the loss and does any other work that cannot block.
+    /// - Returns: The reason, if this call has reported the loss.
+    @discardableResult
+    func performLossSteps(begin: (LossReason) -> Void = { _ in }) -> LossReason? {
+        let report = withHoldState { $0.takeReport() }
+        if let report { begin(report.reason) }
+        stopHolder()
+        guard let report else { return nil }
+        let handlers = withHoldState { $0.removeLossHandlers() }
+        _ = handlers
+        report.hold?.ended(by: report.reason)
+        for handler in report.handlers { handler(report.reason) }
+        return report.reason
+    }
+}
+
+extension LossReason {
+    /// - Parameter sessionEnd: See ``Session/GrantEvent/mustStop(sessionEnd:)``.
+    init(sessionEnd: ZooKeeperError.Code?) { self = sessionEnd.map(LossReason.init) ?? .leaseExpired }
+}
