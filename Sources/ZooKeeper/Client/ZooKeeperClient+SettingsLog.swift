@@ -1,8 +1,17 @@
 import Logging
+import _ZooKeeperMutex
 
 extension ZooKeeperClient.Configuration {
     /// Logs the settings without their secrets, so that an operator can see which variables have taken effect.
     func logSettings() {
+        if !TaskLocalBinding.identifiesTaskTree {
+            logger.report(
+                .warning,
+                """
+                this Swift runtime does not reveal child tasks, so one that waits for its own body's lock or for shutDown() \
+                can hang; check for a newer release of this library
+                """)
+        }
         let level = behaviorVersion.settingsLogLevel
         guard logger.logLevel <= level else { return }
         let logins = credentials.map { $0.digestLogin.map { "digest as \($0.user)" } ?? $0.scheme }
