@@ -83,7 +83,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
 
     // MARK: End
 
-    var hasStreams: Bool { !streams.isEmpty }
+    /// Whether ``takeStop()`` would return any streams.
+    var mustEndStreams: Bool { pending.stop && !streams.isEmpty }
 
     /// Records the loss, and returns `false` if the hold has already ended.
     mutating func recordLoss(_ reason: LossReason) -> Bool {

@@ -40,8 +40,8 @@ package final class BodyCancellations: Sendable {
     /// Cancels `task` on another thread. Never blocks.
     func deliver(to task: Task<Void, any Error>) { enqueue(.cancel(task)) }
 
-    /// Runs `notify` like a cancellation. Use it to resume a holder's tasks, which waits for any cancellation handler
-    /// that one of them is running.
+    /// Runs `notify` like a cancellation. Use it for work that can block, such as resuming a task that is running a
+    /// cancellation handler.
     package func deliver(_ notify: @escaping @Sendable () -> Void) {
         announce()
         enqueue(.notify(notify))

@@ -54,7 +54,7 @@ extension ShutdownExemption {
                 lease?.contender.driver.paths ?? (enclosing.body.holder as? any BodyRunner).map { [$0.path] } ?? []
             // An unstructured task that requests the lock of the body that started it is the next holder, not part of
             // the current one. If it were exempt, a chain of such tasks could delay the shutdown indefinitely.
-            guard enclosing.awaitsCurrentTask || !held.contains(where: paths.contains) else {
+            guard enclosing.awaitsCurrentTask || Set(paths).isDisjoint(with: held) else {
                 self = .none
                 continue
             }

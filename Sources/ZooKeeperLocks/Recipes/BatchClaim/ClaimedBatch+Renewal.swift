@@ -13,10 +13,13 @@ extension ClaimedBatch {
         let (observer, link) = session.observe(delaysShutdown: true) { [weak self] in self?.sessionChanged($0) }
         core.withLock { $0.observer = observer }
         trackHold(in: recipe.metrics, of: recipe.client)
+        let cancellations = client.bodyCancellations
+        let stop: @Sendable (LossReason) -> Void = { [weak self] in self?.stop(because: $0) }
         for index in claimed.indices {
             let monitoredNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
                 switch end {
-                case .mustStop(let sessionEnd): self?.stop(because: LossReason(sessionEnd: sessionEnd))
+                // The deadline's thread must never retain the batch, because its deinitializer can block.
+                case .mustStop(let sessionEnd): cancellations.deliver { stop(LossReason(sessionEnd: sessionEnd)) }
                 case .leaseEnded: self?.endEarly(.leaseExpired)
                 case .nodeDeleted: self?.loseItem(index)
                 }

@@ -69,10 +69,12 @@ final class PermitTransition: Sendable {
                 let found: Int?
                 switch error {
                 case .permitsDisagree(_, _, let number): found = number
-                // The client detects this before it joins the queue, with a number that may only have been assumed.
+                // The client detects this before it joins the queue, so `stored` may be wrong. The task's own lease has
+                // the real number, which cannot change while that lease is held.
                 case .wouldDeadlock:
-                    found = try await storedPermits(queue, plan)
-                    if found == stored { throw error }
+                    let held = Nesting(of: queue.client).heldByCurrentTask.leases(on: queue.path).last
+                    found = held?.contender.lockQueue.policy.permits
+                    if found == nil || found == stored { throw error }
                 default: throw error
                 }
                 guard let found, found != stored, found == permits || found == previous else {

@@ -77,6 +77,8 @@ extension ProcessTurns {
     func begin(_ turn: Machine.Turn, of contender: Contender, _ state: inout State) -> LocalTurn {
         let revocation = state.revocation?.node == turn.node ? state.revocation?.event : nil
         let local = LocalTurn(turn, of: contender, self, revocation: revocation)
+        // The machine can learn of a loss much later than the contender.
+        if let loss = contender.withHoldState({ $0.loss }) { _ = local.recordLoss(loss) }
         state.holder = local
         return local
     }

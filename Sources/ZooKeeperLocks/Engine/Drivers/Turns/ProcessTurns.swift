@@ -198,7 +198,7 @@ final class ProcessTurns: Sendable {
         holder?.notify(event)
     }
 
-    /// A turn that begins later finds the loss in its contender.
+    /// Stops the turn in progress on a lost znode. A later turn begins as lost.
     private func stopTurn(on node: Int, because reason: LossReason) {
         state.withLock { $0.holder?.turn.node == node ? $0.holder : nil }?.stop(because: reason)
     }
