@@ -23,7 +23,7 @@ package final class BodyCancellations: Sendable {
         var delivered: Promise<Void>?
     }
 
-    private let state = Locked(State())
+    private let state = PthreadLocked(State())
     private let checkInterval: Duration
 
     /// - Parameter checkInterval: How long tasks may stay in the queue before more threads are started.
@@ -57,7 +57,9 @@ package final class BodyCancellations: Sendable {
             state.threadCount = 1
             return true
         }
-        if needsThread { startThread() }
+        // At a lease's deadline, this waits until all jobs are queued. A thread that started earlier would empty the queue
+        // and exit, so that nearly every job would need a new one.
+        if needsThread { TimerThread.leaseDeadlines.schedule(at: .now) { self.startThread() } }
     }
 
     /// Returns when every announced cancellation has been delivered, or when the calling task is cancelled.
