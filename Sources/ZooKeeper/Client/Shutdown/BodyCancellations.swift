@@ -105,13 +105,16 @@ package final class BodyCancellations: Sendable {
         }
     }
 
-    /// Adds one thread if tasks are still queued, or doubles the number of threads if handlers are blocking all of them.
+    /// Adds one thread if the handlers are slow, or doubles the number of threads if handlers are blocking all of them.
     private func addThreads(takenBefore: Int) {
         let count = state.withLock { state in
             state.isCheckScheduled = false
-            let count = min(state.queue.count, state.takenCount == takenBefore ? state.threadCount : 1)
+            // Threads that each finish several jobs per interval are not blocked. More of them would only compete for
+            // the CPUs, and for any mutex that the handlers share.
+            let taken = state.takenCount - takenBefore
+            let count = min(state.queue.count, taken == 0 ? state.threadCount : taken < 8 * state.threadCount ? 1 : 0)
             state.threadCount += count
-            if count > 0 { scheduleCheck(&state) }
+            if !state.queue.isEmpty { scheduleCheck(&state) }
             return count
         }
         for _ in 0..<count { startThread() }
