@@ -26,8 +26,9 @@ package final class BodyCancellations: Sendable {
     private let state = PthreadLocked(State())
     private let checkInterval: Duration
 
-    /// - Parameter checkInterval: How long tasks may stay in the queue before more threads are started.
-    init(checkInterval: Duration = .milliseconds(2)) { self.checkInterval = checkInterval }
+    /// - Parameter checkInterval: How long tasks may stay in the queue before more threads are started. It must
+    ///   exceed the scheduler's usual delay on a busy machine, which would look like a blocked handler.
+    init(checkInterval: Duration = .milliseconds(10)) { self.checkInterval = checkInterval }
 
     /// Announces one call of ``deliver(to:)``, so that ``waitUntilDelivered()`` waits for it.
     func announce() {
@@ -109,10 +110,10 @@ package final class BodyCancellations: Sendable {
     private func addThreads(takenBefore: Int) {
         let count = state.withLock { state in
             state.isCheckScheduled = false
-            // Threads that each finish several jobs per interval are not blocked. More of them would only compete for
+            // Threads that each finish many jobs per interval are not blocked. More of them would only compete for
             // the CPUs, and for any mutex that the handlers share.
             let taken = state.takenCount - takenBefore
-            let count = min(state.queue.count, taken == 0 ? state.threadCount : taken < 8 * state.threadCount ? 1 : 0)
+            let count = min(state.queue.count, taken == 0 ? state.threadCount : taken < 40 * state.threadCount ? 1 : 0)
             state.threadCount += count
             if !state.queue.isEmpty { scheduleCheck(&state) }
             return count
