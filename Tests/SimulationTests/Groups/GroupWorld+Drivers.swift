@@ -2,7 +2,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The counterparts of `QueueDriver`, `GroupCommitDriver` and `KeyPaths`. `QueueAccess` makes their choices.
+/// The counterparts of `QueueDriver`, `GroupCommitDriver` and `KeyPaths`. `QueueAccess` and `NumberPrediction` make their choices.
 extension GroupWorld {
     mutating func post(_ event: QueueMachine.Event, to id: Int) {
         guard !clients[contenders[id].client].hasCrashed else { return }
@@ -29,7 +29,12 @@ extension GroupWorld {
                 let request = Request.create(path, data: ParentData.empty, mode: .container, acl: [.open])
                 clients[client].requests.append((request, .ignored))
             }
-            let member = Member(write: QueueWrite(path: path, kind: kind), context: id)
+            let prediction = contenders[id].prediction
+            let protections = prediction.protections(for: access, queueCount: 1, areKeys: isKey) { _ in
+                clients[client].keys.takeNextNumber(of: path)
+            }
+            let member = Member(
+                write: QueueWrite(path: path, kind: kind, protection: protections.first ?? .none), context: id)
             return clients[client].requests.append((member.write.request, .direct(member)))
         case .delete(let name, _):
             let exit = QueueAccess.exit(
@@ -113,9 +118,12 @@ extension GroupWorld {
         case .response(.contender(let id, .createParents(let step)), .failure(let failure))
         where failure.code == .nodeExists:
             post(.parentsCreated(step: step, .success(())), to: id)
+        case .response(.contender(let id, .createParents(let step)), .success):
+            contenders[id].prediction.expectNewPath(ofQueue: 0)
+            post(.parentsCreated(step: step, .success(())), to: id)
         case .response(.contender(let id, .delete(let name, _)), let result):
             deleted(name, of: id, result.map { _ in })
-        case .response(.direct(let member), let result): complete(member, member.write.outcome(of: result))
+        case .response(.direct(let member), let result): completeDirectEntry(member, member.write.outcome(of: result))
         case .response(.contender(let id, let request), let result):
             post(request.event(result.map { .init($0, in: Int64(client + 1)) }), to: id)
         case .response(.ungrouped(let member), let result):
@@ -150,6 +158,27 @@ extension GroupWorld {
                 clients[client].keys.completeCleanup(path, foundContender: failure.code == .notEmpty)
             }
         case .response(.ignored, _): break
+        }
+    }
+
+    private mutating func completeDirectEntry(_ member: Member, _ result: Result<QueueWrite.Outcome, RequestFailure>) {
+        let (id, write) = (member.context, member.write)
+        switch result {
+        case .success(let outcome):
+            if write.protection != .none, let number = outcome.sequenceNumbers?.lowerBound {
+                if write.protection.correctPrediction(for: number) == nil {
+                    missedPredictions += 1
+                } else {
+                    correctPredictions += 1
+                }
+            }
+            if contenders[id].key != nil {
+                clients[contenders[id].client].keys.record(outcome, of: write.protection, in: write.path)
+            }
+            complete(member, result)
+        case .failure(let failure):
+            if failure == .wrongPrediction { failedPredictions += 1 }
+            complete(member, .failure(forgetsWrongPredictions ? failure : contenders[id].prediction.record(failure)))
         }
     }
 

@@ -4,10 +4,10 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 /// Sessions that take plain and keyed locks through the production ``QueueMachine``, ``GroupCommit``,
-/// ``KeyTable`` and `UncontendedFastPath`.
+/// ``KeyTable``, ``NumberPrediction`` and `UncontendedFastPath`.
 ///
 /// A seed chooses the order of all steps, and the faults: lost connections, crashes, cancellations, and the deletion of
-/// empty key paths and of released znodes by other clients.
+/// empty paths and of released znodes by other clients.
 struct GroupWorld {
     typealias Member = GroupCommit<Int>.Member
 
@@ -54,6 +54,7 @@ struct GroupWorld {
         var own: QueueMachine.OwnNode?
         var usedExtraSequenceNumber = false
         var access = QueueAccess.Entry.direct(createsPathAhead: false)
+        var prediction = NumberPrediction()
         var hasLocalSuccessor = false
         /// The znode that is being deleted, and the sequence number for the fast path.
         var emptiesThrough: (name: String, sequence: Int32)?
@@ -62,6 +63,13 @@ struct GroupWorld {
     static let keyedParent = NodePath(unchecked: "/keys")
     static let keyPaths = (0..<8).map { keyedParent.appending(unchecked: "\($0)") }
     static let plainPaths = (0..<6).map { NodePath(unchecked: "/plain\($0)") }
+    /// The paths of plain locks that are created on demand, and that the servers delete while they are empty.
+    static let containerPaths = (0..<3).map { NodePath(unchecked: "/container\($0)") }
+    static let allPaths = keyPaths + plainPaths + containerPaths
+
+    /// Bug: a contender forgets that its prediction was wrong.
+    var forgetsWrongPredictions = false
+    var (correctPredictions, missedPredictions, failedPredictions) = (0, 0, 0)
 
     var random: SplitMix
     var tree = DataTree()
@@ -118,7 +126,7 @@ struct GroupWorld {
         where !contender.machine.isEnded && !clients[contender.client].hasCrashed {
             violations.append("contender \(id) is stuck in \(contender.machine.phase)")
         }
-        for path in Self.keyPaths + Self.plainPaths where tree.nodes[path]?.stat.numChildren ?? 0 > 0 {
+        for path in Self.allPaths where tree.nodes[path]?.stat.numChildren ?? 0 > 0 {
             violations.append("a znode is left in \(path)")
         }
         for path in Self.keyPaths {
@@ -132,7 +140,7 @@ struct GroupWorld {
     private mutating func startBurst(in client: Int) {
         guard !clients[client].hasCrashed else { return }
         for _ in 0...random.below(6) {
-            guard let path = random.element(of: Self.keyPaths + Self.plainPaths) else { return }
+            guard let path = random.element(of: Self.allPaths) else { return }
             let isKey = Self.keyPaths.contains(path)
             let machine = QueueMachine(
                 onlyIfAvailable: random.chance(10), policy: QueuePolicy(claim: .exclusive, pathIsTemporary: isKey))
@@ -142,7 +150,7 @@ struct GroupWorld {
             let expectsEmptyQueue =
                 switch QueueAccess.Predictor(machine.policy) {
                 case .keyTable: clients[client].keys.expectsMissingPath(path)
-                case .fastPath: random.chance(80)
+                case .fastPath: clients[client].fastPaths[path] != nil && random.chance(80)
                 }
             post(.enter(uuid: uuid, isConnected: true, expectsEmptyQueue: expectsEmptyQueue), to: id)
         }
@@ -162,7 +170,9 @@ struct GroupWorld {
         case 0 where client > 0: crash(client)
         case 1..<6: loseConnection(of: client)
         case 6..<12: post(.giveUp(random.chance(50) ? .cancelled : .timedOut), to: id)
-        case 12..<17: _ = write(.delete(Self.keyPaths[random.below(Self.keyPaths.count)], version: nil), by: 0)
+        case 12..<17:
+            guard let path = random.element(of: Self.keyPaths + Self.containerPaths) else { return }
+            _ = write(.delete(path, version: nil), by: 0)
         default:
             guard case .leaving = contenders[id].machine.phase, let own = contenders[id].own else { return }
             _ = write(.delete(contenders[id].path.appending(unchecked: own.name), version: nil), by: 0)

@@ -77,14 +77,10 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var subscriptions = Subscriptions()
     var monitoredNodes = ShortList<Session.MonitoredNodeID>()
     var listeners = ShortList<LocalHandoff.ListenerID>()
-    /// The queues whose paths the contender has created.
-    var newQueues: Set<Int> = []
+    var prediction: NumberPrediction = NumberPrediction()
     /// Whether the transaction that created the contender's znodes also used up the next sequence number of the first
     /// queue.
     var usedExtraSequenceNumber = false
-    var isPlaceholderDenied: Bool = false
-    /// Whether another contender has entered one of the `newQueues` first.
-    var isNumberZeroTaken: Bool = false
 
     var isBusy = false
     /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.

@@ -7,7 +7,7 @@ import ZooKeeper
 /// creating and deleting a *placeholder* with the child's name. The replayed delete removes the snapshot's copy.
 ///
 /// The name of a contender's znode ends in its sequence number, so only a contender that can predict it is protected.
-/// When these servers are gone, delete this type and `MachineDriver+Replay.swift`, and treat every entry as `none`.
+/// When these servers are gone, delete this type and ``NumberPrediction``, and treat every entry as `none`.
 enum ReplayProtection: Hashable, Sendable {
     case none
     /// The znode gets the number 0, and uses up the number 1. The entry fails if the path has already had a child.

@@ -2,8 +2,9 @@ import ZooKeeper
 
 /// Chooses how a contender's znode is created and deleted, and what its session learns from the responses.
 ///
-/// Keyed locks, semaphores, the uncontended fast path and group commit all affect these choices, and are combined only
-/// here. The drivers and the simulation carry out the result. There is no clock, I/O or stored state.
+/// Keyed locks, semaphores, the uncontended fast path and group commit all affect these choices, and are combined
+/// here. ``NumberPrediction`` adds an entry's protection, and the drivers and the simulation carry out the result.
+/// There is no clock, I/O or stored state.
 enum QueueAccess {
     /// The session's record that predicts whether a queue is empty.
     enum Predictor: Hashable, Sendable {

@@ -1,0 +1,55 @@
+import ZooKeeper
+
+/// Chooses the ``ReplayProtection`` of one contender's entries, by predicting the sequence numbers of its queues. It is a
+/// pure value, with no clock or I/O. A grouped entry makes no use of it.
+struct NumberPrediction: Sendable {
+    /// The queues whose paths the contender has created.
+    private var newQueues: Set<Int> = []
+    /// Whether another contender has entered one of the `newQueues` first.
+    private var isNumberZeroTaken: Bool = false
+    private var isPlaceholderDenied: Bool = false
+
+    /// Records that the contender has just created a queue's path, so that its next entry expects to be the first.
+    mutating func expectNewPath(ofQueue queue: Int) {
+        newQueues.insert(queue)
+        isNumberZeroTaken = false
+    }
+
+    /// Returns the protection for each queue, or an empty array if the entry has none.
+    ///
+    /// - Parameter takeNextNumber: Calls ``KeyTable/takeNextNumber(of:)`` for a queue, if the queues are those of keys.
+    func protections(
+        for access: QueueAccess.Entry, queueCount: Int, areKeys: Bool, isPinned: Bool = false,
+        takeNextNumber: (_ queue: Int) -> Int32?
+    ) -> [ReplayProtection] {
+        guard case .direct(let createsPathAhead) = access, !isPlaceholderDenied,
+            areKeys || isPinned || createsPathAhead || !newQueues.isEmpty
+        else { return [] }
+        return (0..<queueCount).map { queue in
+            if !isPinned, !isNumberZeroTaken, newQueues.contains(queue) { return .asFirstChild }
+            let mayBeNew = createsPathAhead || queueCount > 1 && newQueues.contains(queue)
+            // A pin has used up one number.
+            var numbers: [Int32] = isPinned ? [1] : mayBeNew ? [0] : []
+            if areKeys, let next = takeNextNumber(queue) { numbers.append(isPinned ? next + 1 : next) }
+            return numbers.isEmpty ? .none : .ifNextNumber(isIn: numbers)
+        }
+    }
+
+    /// Prepares the next entry if a placeholder has caused this failure, and returns the failure to pass to the machine.
+    mutating func record(_ failure: RequestFailure) -> RequestFailure {
+        if failure == .wrongPrediction { isNumberZeroTaken = true }
+        guard failure == .deniedPlaceholder else { return failure }
+        isPlaceholderDenied = true
+        return .wrongPrediction
+    }
+}
+
+extension KeyTable {
+    /// Records whether the entry of a key has predicted its number.
+    mutating func record(_ outcome: QueueWrite.Outcome, of protection: ReplayProtection, in path: NodePath) {
+        guard protection != .none, let number = outcome.sequenceNumbers?.lowerBound else { return }
+        let prediction = protection.correctPrediction(for: number)
+        let next = prediction.map { $0 + Int32(protection.placeholderCount) + 1 }
+        recordEntry(into: path, foundNewPath: prediction == 0, nextNumber: next)
+    }
+}
