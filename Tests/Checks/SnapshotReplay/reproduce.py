@@ -10,10 +10,15 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 from collections.abc import Iterator
 from pathlib import Path
 
-from kazoo.client import KazooClient
+try:
+    from kazoo.client import KazooClient
+except ImportError:
+    print("This script needs the Python package kazoo.", file=sys.stderr)
+    sys.exit(2)
 
 
 @contextlib.contextmanager
@@ -50,7 +55,8 @@ def recreate_parents_during_snapshot(client: KazooClient, folder: Path) -> None:
     for parent in ("/b", "/c"):
         client.delete(parent)
         client.create(parent)
-    client.create("/b/child")
+    # With `include_data`, the request is a `create2`, as current clients send it.
+    client.create("/b/child", include_data=True)
     with client.transaction() as workaround:
         workaround.create("/c/child")
         workaround.delete("/c/child")
@@ -84,8 +90,15 @@ def main() -> int:
             for parent, method in (("/b", "one create"), ("/c", "create, delete, create")):
                 exists = client.exists(f"{parent}/child") is not None
                 print(f"{method}: the child exists: {exists}; its parent lists {client.get_children(parent)}")
-            return 0 if client.get_children("/b") else 1
+            is_listed = client.get_children("/b") == ["child"]
+            number = int(client.create("/b/next-", sequence=True)[-10:])
+            print(f"one create: the next sequence number is {number}, and should be 1")
+            return 0 if is_listed and number == 1 else 1
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except Exception:  # noqa: BLE001 (Python's own status for any exception would mean that the server is affected.)
+        traceback.print_exc()
+        sys.exit(2)
