@@ -29,7 +29,8 @@ enum PathAgeCheck {
             let finding = finding(for: path, stat)
             guard stat.numChildren > 0 else { return (finding, []) }
             guard stat.numChildren <= DeadlockCheck.maximumZnodes / 2 else { return (finding, nil) }
-            return (finding, (try? await client.children(path))?.sorted().map { path.appending(unchecked: $0) })
+            let names = (try? await client.children(path))?.filter { !ChildName.isAnchor($0) }
+            return (finding, names?.sorted().map { path.appending(unchecked: $0) })
         } catch {
             return (nil, nil)
         }

@@ -142,7 +142,8 @@ struct DeadlockSearch {
             if let limit, let stat = try await client.exists(path), stat.numChildren > limit {
                 return Listing(path: path, children: .success(nil))
             }
-            return Listing(path: path, children: .success(try await client.children(path)))
+            return Listing(
+                path: path, children: .success(try await client.children(path).filter { !ChildName.isAnchor($0) }))
         } catch {
             return Listing(path: path, children: .failure(error))
         }

@@ -126,6 +126,7 @@ enum LockSearch {
         let beneath = names.others
             // Skip ZooKeeper's own system znodes.
             .filter { path != .root || $0 != "zookeeper" }
+            .filter { !ChildName.isAnchor($0) }
             .map { path.appending(unchecked: $0) }
         for (index, name) in names.contenders.enumerated() {
             guard let holder = try await QueueReader.entry(name, at: path, client) else { continue }

@@ -93,6 +93,9 @@ extension MultiLockDriver {
             if let queue = joint.contendedQueue(in: result) { _ = record(.contendedKey, in: queue, entry) }
             if isPinned, !result.wasRejectedTemporarily { unpinPaths() }
             let outcomes = joint.outcomes(of: result).mapError { recordPlaceholderFailure($0) }
+            if configuration.isWithinRecipe, let node = try? outcomes.get().first?.node {
+                entry.services.aclAnchors.protect(node, of: lockQueue, in: entry.session)
+            }
             let firsts = (try? outcomes.get())?.enumerated().map { queue, outcome in
                 if !protections.isEmpty { record(outcome, of: protections[queue], in: queue, entry) }
                 return record(

@@ -81,6 +81,9 @@ extension QueueDriver {
     ) {
         if case .success(let outcome) = result, case .created(let own) = outcome.response, let node = outcome.node {
             withCore { $0.driverState.created = (own.name, node) }
+            if lockQueue.configuration.isWithinRecipe {
+                entry.services.aclAnchors.protect(node, of: lockQueue, in: entry.session)
+            }
         }
         let finding = QueueAccess.finding(in: result, of: access, lockQueue.policy)
         if case .contendedKey = finding { withCore { $0.driverState.hasFoundKeyPath = access.createsPath } }

@@ -12,6 +12,14 @@ package enum ChildName {
     /// The prefix of the test lock of `zklock doctor`, which a process ID follows.
     package static let doctorPrefix: String = "doctor-"
 
+    /// The prefix of one of the ``ACLAnchors``, which a number follows. No key has such a name.
+    static let anchorPrefix: String = "%acl-"
+
+    /// Returns whether the child is an anchor, which contains nothing and may be unreadable.
+    package static func isAnchor(_ name: String) -> Bool {
+        name.hasPrefix(anchorPrefix) && Int(name.dropFirst(anchorPrefix.count)) != nil
+    }
+
     /// Returns whether the child's creator deletes it again soon.
     static func isTemporary(_ name: String) -> Bool {
         name.hasPrefix(pinPrefix) && name.utf8.count == pinPrefix.count + 36

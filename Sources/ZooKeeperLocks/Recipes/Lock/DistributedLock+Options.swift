@@ -12,8 +12,9 @@ extension DistributedLock {
         /// The ACL for the contender's znode, and for the lock's path if the path has to be created.
         ///
         /// Missing parent znodes are created with an open ACL, so that one private lock does not block other clients
-        /// from using the same parent. To restrict a parent, create it first with `ZooKeeperClient.ensureExists`. If an
-        /// existing path denies a required permission, the error identifies that permission.
+        /// from using the same parent. To restrict a parent, create it first with
+        /// `ensureExists(parent, mode: .persistent, acl: acl)`. If an existing path denies a required permission, the
+        /// error identifies that permission.
         public var acl = [ACL].sharedOpen
         /// Whether the lock requires a *confirmed* lease, which is backed by a second quorum write. If `true`, the lock
         /// is granted only after that write, and is held only while the confirmed lease is valid.

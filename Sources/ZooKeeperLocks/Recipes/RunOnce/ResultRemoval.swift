@@ -61,7 +61,7 @@ struct ResultRemoval: Sendable {
             let cutoff = fence.time - Int64(min(age / .milliseconds(1), 1e15).rounded(.up))
             var names = try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
                 () async throws(ZooKeeperError) in
-                try await client.children(parent)[...]
+                try await client.children(parent).filter { !ChildName.isAnchor($0) }[...]
             }
             var count = 0
             while !names.isEmpty, takeover.current == nil {

@@ -1,0 +1,125 @@
+import Logging
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// Keeps a private ACL in use, so that the servers can load their snapshots (ZOOKEEPER-4689).
+///
+/// A snapshot stores the table of ACLs before the znodes, and an ACL leaves that table with its last znode. If that znode is
+/// recreated during a snapshot, the server cannot load the snapshot. Keyed locks and `RunOnce` recreate their paths
+/// constantly, so a session ensures once for each ACL that their parent has it, or else an *anchor*: an empty, persistent
+/// znode. Any znode protects its ACL in the whole tree. Delete this file when those servers are no longer supported.
+final class ACLAnchors: Sendable {
+    /// The most anchors under one parent. Their names are fixed, so that changing logins cannot add ever more.
+    static let maximumCount: Int = 16
+    /// The most ACLs that one session protects.
+    private static let maximumACLs: Int = 1024
+
+    /// The meaning of `ACL.creator` changes when the client adds a credential.
+    private struct Key: Hashable {
+        let acl: [ACL]
+        let credentialCount: Int
+    }
+
+    private final class Warning: Sendable { let isLogged: Promise<Void> = Promise() }
+
+    private struct Attempt: Sendable {
+        /// The parent of the keys or results.
+        let parent: NodePath
+        /// Where to create the anchor, if possible, instead of under `parent`.
+        var preferredParent: NodePath?
+        let acl: [ACL]
+        let session: Session
+        let deadline: ContinuousClock.Instant
+        let finish: @Sendable (RequestFailure?) -> Void
+    }
+
+    private let protected: Locked<Set<Key>> = Locked([])
+
+    /// Protects the ACL of a contender's new znode in the background, unless the session has already done so.
+    func protect(_ node: NodePath, of queue: LockQueue, in session: Session) {
+        let (acl, client) = (queue.configuration.acl, queue.client)
+        // The lock of a `RunOnce` is a child of its path, which may belong to a single call.
+        guard acl != .sharedOpen, let parent = queue.configuration.keyedParent ?? queue.path.parent?.parent else {
+            return
+        }
+        let key = Key(acl: acl, credentialCount: client.credentialCount)
+        switch protected.withLock({ $0.count < Self.maximumACLs || $0.contains(key) ? $0.insert(key).inserted : nil }) {
+        case false?: return
+        case nil: return Self.warn(parent, "the session uses more than \(Self.maximumACLs) ACLs", client)
+        case true?: break
+        }
+        let (observer, _) = session.observe(delaysShutdown: true) { _ in }
+        let deadline = ContinuousClock.now + client.configuration.requestTimeout
+        // The parent of results is often a container for one day or tenant, which an anchor would keep indefinitely.
+        let top = sequence(first: parent, next: \.parent).first { $0.parent == .root }
+        let preferred = queue.configuration.keyedParent == nil && top != parent ? top : nil
+        let attempt = Attempt(
+            parent: parent, preferredParent: preferred, acl: acl, session: session, deadline: deadline
+        ) { [self] failure in
+            defer { session.removeObserver(observer) }
+            guard let failure else { return }
+            if case .ended = session.connectionStatus { return }
+            if failure.mayBeRetried || failure.code == .noNode {
+                // The next call tries again.
+                protected.withLock { _ = $0.remove(key) }
+            } else {
+                Self.warn(parent, failure.detail.isEmpty ? "\(failure.code)" : failure.detail, client)
+            }
+        }
+        // Only the servers know which identities `ACL.creator` stands for.
+        session.submit(.getACL(node), deadline: deadline) { result in
+            switch result {
+            case .success(.acl(let stored, _)): Self.find(stored, at: nil, attempt)
+            case .success: attempt.finish(.unexpectedReply)
+            case .failure(let failure): attempt.finish(failure)
+            }
+        }
+    }
+
+    /// Searches for a znode with the `stored` ACL, and creates one at the first free name.
+    ///
+    /// - Parameter index: The anchor to begin with, or `nil` for the parent.
+    private static func find(_ stored: [ACL], at index: Int?, _ attempt: Attempt) {
+        @Sendable func tryParent(after failure: RequestFailure) {
+            var attempt = attempt
+            guard !failure.mayBeRetried, attempt.preferredParent.take() != nil else { return attempt.finish(failure) }
+            find(stored, at: 0, attempt)
+        }
+        guard index != maximumCount else {
+            return tryParent(after: RequestFailure(.nodeExists, detail: "all \(maximumCount) anchors have other ACLs"))
+        }
+        let parent = attempt.preferredParent ?? attempt.parent
+        let path = index.map { parent.appending(unchecked: "\(ChildName.anchorPrefix)\($0)") } ?? attempt.parent
+        let next = index.map { $0 + 1 } ?? 0
+        attempt.session.submit(.getACL(path), deadline: attempt.deadline) { result in
+            switch result {
+            case .success(.acl(stored, _)): attempt.finish(nil)
+            case .success: find(stored, at: next, attempt)
+            case .failure(let failure) where failure.code == .notAuthorized: find(stored, at: next, attempt)
+            case .failure(let failure) where failure.code == .noNode && index != nil:
+                let request = Request.create(path, data: [], mode: .persistent, acl: attempt.acl)
+                attempt.session.submit(request, deadline: attempt.deadline) { result in
+                    guard case .failure(let failure) = result else { return attempt.finish(nil) }
+                    if failure.code == .nodeExists {
+                        find(stored, at: index, attempt)
+                    } else {
+                        tryParent(after: failure)
+                    }
+                }
+            case .failure(let failure): attempt.finish(failure)
+            }
+        }
+    }
+
+    private static func warn(_ parent: NodePath, _ reason: String, _ client: ZooKeeperClient) {
+        guard client.attachments.value(of: Warning.self, Warning.init).isLogged.resolve(()) else { return }
+        client.configuration.logger.report(
+            .warning,
+            """
+            cannot create the znode that keeps a lock's ACL in use, so a server may be unable to load a snapshot \
+            (ZOOKEEPER-4689); allow the client to create '%acl-N' under this path and delete those of retired logins, or \
+            create any persistent znode with that ACL and ignore this warning
+            """,
+            metadata: ["zookeeper.lock.path": "\(parent)", "zookeeper.error": "\(reason)"])
+    }
+}
