@@ -135,7 +135,7 @@ public final class LoadSnapshots {
 
     public static void main(String[] arguments) throws Exception {
         // Otherwise the server logs a digest mismatch for each omission, including those that the log later undoes.
-        System.setProperty("zookeeper.digest.enabled", "false");
+        System.setProperty("log4j2.level", "OFF");
         System.exit(new LoadSnapshots(new File(arguments[0]).getAbsoluteFile()).check(Integer.parseInt(arguments[1])) ? 0 : 1);
     }
 }

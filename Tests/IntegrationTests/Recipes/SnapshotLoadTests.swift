@@ -90,7 +90,8 @@ import ZooKeeperTestKit
         // Compression makes a small snapshot take as long as one of a large tree.
         configuration.jvmOptions = ["-Dzookeeper.snapshot.compression.method=gz"]
         try await TestServer.with(configuration) { server in
-            let settings = ZooKeeperClient.Configuration.quiet(server.connectString, sessionTimeout: .seconds(600))
+            var settings = ZooKeeperClient.Configuration.quiet(server.connectString, sessionTimeout: .seconds(600))
+            settings.requestTimeout = .seconds(600)
             try await ZooKeeperClient.with(settings) { client in
                 // A snapshot contains `/a` before `/o`.
                 for path in ["/a", "/o"] { try await client.create(path) }
