@@ -4,8 +4,8 @@ import _ZooKeeperMutex
 extension Logger {
     /// Logs a message on a dedicated logging thread, because a log handler may block, for example on a full pipe.
     ///
-    /// Blocking must not delay the event loop, which keeps all sessions alive, or the timer thread, which ends leases
-    /// on time.
+    /// Blocking must not delay the event loop, which keeps all sessions alive, or the timer thread, which renews their
+    /// leases.
     package func report(
         _ level: Level, _ message: Message, metadata: Metadata = [:], file: String = #fileID,
         function: String = #function, line: UInt = #line
