@@ -35,7 +35,7 @@ FROM debian:bookworm-slim
 #   libssl3, ca-certificates       TLS, and the system's trust store
 #   libsasl2-2, libsasl2-modules   DIGEST-MD5
 #   libgssapi-krb5-2               Kerberos
-#   tzdata                         The time zones of scheduled jobs
+#   tzdata                         The time zones of zklock. The service uses those of Swift's Foundation.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
         libzookeeper-st2 libssl3 ca-certificates libsasl2-2 libsasl2-modules libgssapi-krb5-2 tzdata \
