@@ -4,11 +4,10 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Runs this library and other libraries concurrently on one lock path. The results form the table in
-/// `Tests/Programs/Interop/README.md`.
+/// Runs this library and other libraries concurrently on one lock path; see `Tests/Programs/Interop/README.md`.
 ///
-/// Set `INTEROP_TABLE=write` to regenerate the table. `INTEROP_CONTENDERS` sets the number of contenders per program,
-/// and `INTEROP_CYCLES` sets the number of cycles per contender.
+/// `INTEROP_CONTENDERS` sets the number of contenders per program, and `INTEROP_CYCLES` sets the number of cycles per
+/// contender.
 @Suite(
     .enabled("requires the other libraries; the output says what is missing") { try await Programs.areInstalled() },
     InteropServer(preparation: Programs.requireBuilt, conclusion: InteropTable.finish), .startsServers, .serialized)
@@ -67,14 +66,5 @@ struct InteropTests {
         #expect(result.counter < result.history.updates)
         #expect(result.history.overlaps > 0)
         print("without a lock: \(result.history.updates - result.counter) of \(result.history.updates) updates lost")
-    }
-}
-
-@Suite struct InteropTableTests {
-    /// If this test fails, regenerate the table with
-    /// `INTEROP_TABLE=write ZOOKEEPER_LOCKS_TESTS=all swift test --filter InteropTests`.
-    @Test(.disabled(if: InteropTable.shouldRegenerate, "the table is being regenerated"))
-    func readmeListsAllTestedPairings() throws {
-        #expect(try InteropTable.documented() == InteropTable.known)
     }
 }
