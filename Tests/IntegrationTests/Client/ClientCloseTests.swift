@@ -9,8 +9,8 @@ import ZooKeeperTestKit
     static let limit = Duration.seconds(6)
 
     @Test func closeFailsPendingRequestsAndWatchesOnPausedServer() async throws {
-        try await TestServer.with { server in
-            let client = try await ZooKeeperClient.connect(.quiet(server.connectString))
+        try await TestServer.withLongSessions { server, configuration in
+            let client = try await ZooKeeperClient.connect(configuration)
             var watches: [Watch] = []
             for number in 0..<1000 {
                 watches.append(try await client.existsAndWatch(NodePath("/w\(number)")).watch)

@@ -57,6 +57,8 @@ import ZooKeeperLocks
             // A holder that waited does record its release, which is when the next holder's hold began.
             await waited.release()
             let last = try await third.value
+            // If the release came while that holder was reading the parent again, its successor writes the record.
+            try await waitUntil { try await queue().holdingSince != nil }
             seen = try await queue()
             #expect(seen.holder?.node == last.node)
             let since = try #require(seen.holdingSince)

@@ -145,9 +145,9 @@ final class PseudoTerminal: Sendable {
         }
     }
 
-    /// Waits until the output so far satisfies `predicate`.
+    /// Waits until the output so far satisfies `predicate`. As in `waitUntil`, the deadline only ends a test that hangs.
     func waitForOutput(sourceLocation: SourceLocation = #_sourceLocation, _ predicate: (String) -> Bool) async throws {
-        let deadline = ContinuousClock.now + .seconds(20)
+        let deadline = ContinuousClock.now + .seconds(120)
         let timer = TimerThread.shared.schedule(at: deadline) { [continuation] in continuation.yield() }
         defer { TimerThread.shared.cancel(timer) }
         var iterator = chunks.makeAsyncIterator()
