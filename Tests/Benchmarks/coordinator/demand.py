@@ -99,6 +99,7 @@ class RowResult:
     ideal: float
     # Whether more calls can complete more bodies without limit, because readers share the lock.
     is_unbounded: bool
+    is_cancelled: bool
     cells: list[Cell]
     # The share of all cores that the clients and the servers used.
     cpu: float
@@ -164,4 +165,4 @@ def measure(bench: Bench, entry: contenders.Entry, row: Row, round_trip: float) 
         cpu = (sum(map(processes.processor_time, pids)) - before) / (time.monotonic() - began) / len(os.sched_getaffinity(0))
     say(f"{name}: {', '.join(f'{cell.bodies_per_second:.1f}' for cell in cells)} bodies/s")
     hold = (row.recipe.body + 1) * round_trip
-    return RowResult(name, row.demand / hold, row.ideal / hold, row.recipe.kind == "read-write", cells, cpu)
+    return RowResult(name, row.demand / hold, row.ideal / hold, row.recipe.kind == "read-write", row.is_cancelled, cells, cpu)
