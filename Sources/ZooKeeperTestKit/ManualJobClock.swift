@@ -82,7 +82,10 @@ public final class ManualJobClock: JobClock {
     public func sleep(until date: Date) async throws {
         let wakeUp = Promise<Void>()
         state.withLock { state in
-            guard date > state.now else { return _ = wakeUp.resolve(()) }
+            guard date > state.now else {
+                wakeUp.resolve(())
+                return
+            }
             state.sleepers.append((date, JobSleep.isIdle, wakeUp))
             state.nextSleeper.resolve(())
             state.nextSleeper = Promise()

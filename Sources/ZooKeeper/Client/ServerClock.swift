@@ -85,7 +85,10 @@ extension ServerClock {
         mutating func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant, latency: Duration = .zero)
         {
             let reading = Reading(moment: moment, instant: begin + latency)
-            guard let last = readings.last else { return readings = [reading] }
+            guard let last = readings.last else {
+                readings = [reading]
+                return
+            }
             guard moment.zxid > last.moment.zxid else {
                 // Either another task has already recorded a later write, or the servers have lost their data and
                 // restarted their zxids.

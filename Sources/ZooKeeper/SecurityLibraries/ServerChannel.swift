@@ -14,7 +14,10 @@ final class ServerChannel: @unchecked Sendable {
 
     /// Queues data for ``flush()``.
     func write(_ bytes: [UInt8]) throws(ConnectionFailure) {
-        guard let tls else { return unsent += bytes }
+        guard let tls else {
+            unsent += bytes
+            return
+        }
         try tls.encrypt(bytes)
     }
 

@@ -83,7 +83,10 @@ extension BodyRunner {
                     guard preparesWork || collect() else { throw ReturnedGrant() }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
-                    if let lost = lossError(.running) { return progress.lost = lost }
+                    if let lost = lossError(.running) {
+                        progress.lost = lost
+                        return
+                    }
                     // The body ends here, but nested scopes that joined the lease may still be running.
                     defer {
                         progress.lost = lossError(scope == nil ? .ended : .running)

@@ -27,18 +27,23 @@ extension HeldResource {
         }
         withHoldState { state in
             if let limit {
-                return state.collection = .awaitedPrecisely(TimerThread.shared.schedule(atUptime: .now + limit, expire))
+                state.collection = .awaitedPrecisely(TimerThread.shared.schedule(atUptime: .now + limit, expire))
+            } else {
+                let intervals = UInt64(timeout.milliseconds / DeferredWork.interval.milliseconds)
+                state.collection = .awaited(session, services.deferredWork.schedule(afterIntervals: intervals, expire))
             }
-            let intervals = UInt64(timeout.milliseconds / DeferredWork.interval.milliseconds)
-            state.collection = .awaited(session, services.deferredWork.schedule(afterIntervals: intervals, expire))
         }
     }
 
     /// Restarts that time, because the call's task is running and about to wait for the servers.
     func postponeCollection() { withHoldState { $0.lastRequest = .now } }
 
-    /// Like ``collect()``, for a task whose wait has ended. It leaves the time running if a body is to follow.
-    func receive(for collector: CallPlan.Collector?) -> Bool { collector == .body && !isReturned || collect() }
+    /// Passes the grant to the task that waited for it, and returns `false` if it has been returned. If the call has a body,
+    /// the time limit still applies, because only the start of that body collects the grant.
+    func receive(for collector: CallPlan.Collector?) -> Bool {
+        let bodyWillCollect = collector == .body && !isReturned
+        return bodyWillCollect || collect()
+    }
 
     /// Returns `false` if the grant has been returned, in which case the call must wait again.
     func collect() -> Bool {

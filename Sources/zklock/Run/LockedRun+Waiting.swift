@@ -42,7 +42,10 @@ extension LockedRun {
                         }
                     }
                 continuation.yield(.connected(client))
-                if let skip = await plan.skip(client) { return _ = continuation.yield(.periodSkipped(skip)) }
+                if let skip = await plan.skip(client) {
+                    continuation.yield(.periodSkipped(skip))
+                    return
+                }
                 for path in plan.paths { await plan.warnIfOpen(path, client) }
                 var plan = plan
                 let tries = try await NestedLock.check(plan, client) ? Self.nestedAttempts : 0
@@ -54,7 +57,8 @@ extension LockedRun {
                         let lease = try await plan.acquire(client, since: waitStart) {
                             continuation.yield(.position($0))
                         }
-                        return _ = continuation.yield(.acquired(lease))
+                        continuation.yield(.acquired(lease))
+                        return
                     } catch LockError.timedOut where tries > 0 {
                         guard attempt < tries else { throw NestedLock.deadlockError(at: plan.path) }
                         try await Task.sleep(for: Self.retryDelay)

@@ -34,8 +34,8 @@ struct CloseSessionCommand: AsyncParsableCommand {
         if watch { return try await watch(path, ZooKeeperClient(configuration)) }
         do {
             guard try LockedSessionFile.hasContents(at: path) else {
-                return _ = Zklock.writeOutput(
-                    "\(path.sanitized) is empty or missing, so there is no session to close\n")
+                _ = Zklock.writeOutput("\(path.sanitized) is empty or missing, so there is no session to close\n")
+                return
             }
             // Connect first, so that wrong settings leave the session to the restarted service.
             try await ZooKeeperClient.with(configuration) { client in

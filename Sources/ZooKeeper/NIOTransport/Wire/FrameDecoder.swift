@@ -28,7 +28,10 @@ struct FrameDecoder {
     var startsWithTLSRecord: Bool { [0x1503, 0x1603].contains(buffer.peekInteger(as: UInt16.self)) }
 
     mutating func append(_ bytes: ByteBuffer) {
-        guard buffer.readableBytes > 0 else { return buffer = bytes }
+        guard buffer.readableBytes > 0 else {
+            buffer = bytes
+            return
+        }
         buffer.discardReadBytes()
         buffer.writeImmutableBuffer(bytes)
     }

@@ -60,7 +60,10 @@ struct WaitForGraph {
 
         mutating func add(_ other: Claim) {
             holders += 1
-            guard case .permits(let taken)? = claim, case .permits(let count) = other else { return claim = other }
+            guard case .permits(let taken)? = claim, case .permits(let count) = other else {
+                claim = other
+                return
+            }
             claim = .permits(taken + count)
         }
 

@@ -62,7 +62,7 @@ struct ClaimRemoval: Sendable {
         let deadline = ContinuousClock.now + requestTimeout
         session.submitCounted(.commit(operations), deadline: deadline) { result in
             if case .failure(let failure) = result { return handleFailure(failure, operations, done) }
-            operations.count == 1 ? removeOrphanedClaim(done) : done()
+            if operations.count == 1 { removeOrphanedClaim(done) } else { done() }
         }
     }
 

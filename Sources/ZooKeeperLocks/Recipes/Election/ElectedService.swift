@@ -59,7 +59,7 @@ extension LeaderElection {
     /// ```
     ///
     /// If the instance loses leadership, the running service is cancelled and the instance rejoins the election. If the
-    /// service returns on its own, the instance resigns and rejoins behind all other candidates. With the behaviour
+    /// service returns on its own, the instance resigns and rejoins behind all other candidates. Since the behaviour
     /// version `.v3`, it also does so if `make` or the service throws. During a graceful shutdown, the service is
     /// notified like any other service in the group, and the instance resigns after the service has finished.
     ///

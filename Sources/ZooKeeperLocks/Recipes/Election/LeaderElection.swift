@@ -153,7 +153,8 @@ public struct LeaderElection: Sendable {
     /// - If leadership is lost, `lead` is cancelled. After it finishes, the candidate rejoins the election with a new
     ///   token.
     /// - If `lead` returns on its own, the candidate resigns and rejoins behind all other candidates.
-    /// - If `lead` throws, the candidate logs the error and does the same. This needs the behaviour version `.v3`.
+    /// - If `lead` throws, the candidate logs the error and does the same. This needs the behaviour version `.v3`
+    ///   or later.
     /// - If the leader is asked to resign, `lead` is cancelled after ``Options/revocationGracePeriod``, if that is set.
     /// - If the calling task is cancelled, or the client or the task's service shuts down, `lead` is cancelled. This
     ///   method returns after `lead` has finished and the candidate has resigned.

@@ -21,7 +21,7 @@ extension CertificateFile {
             } else if !encodings.isEmpty,
                 encoding.isEmpty || (try? NIOSSLCertificate(bytes: encoding, format: .der)) == nil
             {
-                // A certificate that is merely not strict DER does not spoil the others.
+                // If BoringSSL can decode the certificate, it is intact but not strict DER, and is only skipped.
                 throw failure("a certificate in it is damaged or incomplete")
             }
         }

@@ -60,7 +60,10 @@ final class AdmissionDriver: Sendable {
         var arrival: Uptime?
         withState(in: session) { state, conditions in
             arrival = conditions.now
-            if let failure = state.queue.permanentFailure(of: demand) { return start.event = .rejected(failure) }
+            if let failure = state.queue.permanentFailure(of: demand) {
+                start.event = .rejected(failure)
+                return
+            }
             let result = state.queue.request(demand, for: waiter, mayOvertake: !state.isAdmitting, conditions)
             ticket = result.ticket
             guard result.verdict == .queued else { return }

@@ -140,7 +140,7 @@ extension MultiLockMachine {
     mutating func fail(_ failure: RequestFailure, _ operation: String, leaving names: [String] = []) {
         exitReason = .failed(failure, operation: operation)
         exitQueue = exitQueue ?? failure.failedOperation
-        names.isEmpty ? finish() : leave(nodes(named: names))
+        if names.isEmpty { finish() } else { leave(nodes(named: names)) }
     }
 
     // MARK: Recovering from a lost response

@@ -49,12 +49,15 @@ struct CancellationHistory: Sendable {
         let age = now - wait.start
         let end = locks[lock]?.predictionEnd.map { min($0, now) }
         let fresh = Evidence(deadline: age, expiry: now + age * Self.lifetime.evidence, predictionEnd: end)
-        var evidence = locks[lock].flatMap { now < $0.expiry && age * 3 < $0.deadline * 4 ? $0 : nil } ?? fresh
+        var evidence = locks[lock] ?? fresh
+        let hasOutlastedDeadline = age * 3 >= evidence.deadline * 4
+        if now >= evidence.expiry || hasOutlastedDeadline { evidence = fresh }
         let hasReachedDeadline = age * 4 > evidence.deadline * 3
         if hasReachedDeadline { evidence.expiry = fresh.expiry }
+        let beganAfterPrediction = end.map { $0 <= wait.start } ?? true
         if !isCancelled {
             (evidence.first, evidence.holders) = (nil, [])
-        } else if hasReachedDeadline, end ?? wait.start <= wait.start, evidence.isCompleted(by: wait, at: now) {
+        } else if hasReachedDeadline, beganAfterPrediction, evidence.isCompleted(by: wait, at: now) {
             (evidence, hasPredicted) = (fresh, true)
             evidence.predictionEnd = now + age * Self.lifetime.prediction
         }

@@ -237,11 +237,11 @@ extension QueueMachine {
             finish()
         case .success((let czxid, _)):
             let own = OwnNode(name: name, czxid: czxid)
-            exitReason == nil ? decide(own, queue) : leave(own)
+            if exitReason == nil { decide(own, queue) } else { leave(own) }
         case .failure(let failure) where failure.mayBeRetried:
             retryLater(.adopt(name: name, queue: queue))
         case .failure(let failure) where failure.code == .noNode:
-            exitReason == nil ? begin(.enter) : finish()
+            if exitReason == nil { begin(.enter) } else { finish() }
         case .failure(let failure):
             exitReason = exitReason ?? .failed(failure, operation: "get")
             remove(name)

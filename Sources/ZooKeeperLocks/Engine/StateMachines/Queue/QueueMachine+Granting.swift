@@ -11,10 +11,10 @@ extension QueueMachine {
     /// For an exclusive lock, every contender ahead blocks. ``QueueView`` has the exceptions for readers and permits.
     mutating func decide(_ own: OwnNode, _ queue: QueueListing) {
         guard let view = findPosition(of: own, in: queue) else { return }
-        if case .now = view.grantCondition {
-            policy.isSemaphore ? grantPermits(own, view, in: queue) : grant(own)
-        } else if checkWait(own, view, in: queue) {
-            wait(own, view)
+        switch view.grantCondition {
+        case .now where policy.isSemaphore: grantPermits(own, view, in: queue)
+        case .now: grant(own)
+        default: if checkWait(own, view, in: queue) { wait(own, view) }
         }
     }
 
@@ -22,12 +22,13 @@ extension QueueMachine {
     mutating func advance(_ wait: Wait) {
         transition(to: .waiting(wait))
         guard wait.predecessorIsGone, isConnected else { return watchChildrenIfNeeded(wait) }
-        guard wait.predecessorIsHead || injectedBugs.grantsOnAnyDeletion else {
+        guard wait.predecessorIsHead else {
             // Either the predecessor stopped waiting, or the watch event for the second predecessor has not arrived
             // yet.
-            return wait.isReadingParent ? () : begin(.list(wait.own))
+            if !wait.isReadingParent { begin(.list(wait.own)) }
+            return
         }
-        if injectedBugs.ignoresOwnNode { return grant(wait.own) }
+        // Another client may have deleted this contender's znode. Only a watch or a listing can rule that out.
         switch watches[wait.own.name] {
         case .set: grant(wait.own)
         case .requested: break

@@ -34,7 +34,7 @@ extension QueueMachine {
         // Retry a few times, because the blocking contender may have a short timeout or may not wait at all.
         unsatisfiableListings += 1
         let isFinal = unsatisfiableListings > Self.maximumUnsatisfiableListings
-        isFinal ? leave(own, because: .unsatisfiable(reason)) : retryLater(.list(own))
+        if isFinal { leave(own, because: .unsatisfiable(reason)) } else { retryLater(.list(own)) }
         return false
     }
 

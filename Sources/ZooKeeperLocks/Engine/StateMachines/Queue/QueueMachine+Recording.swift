@@ -26,14 +26,15 @@ extension QueueMachine {
     mutating func prepareRecording(for wait: Wait) {
         guard policy.isExclusive else { return }
         if !wait.predecessorIsHead { recording = Recording() }
+        let own = SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0
+        let predecessor = wait.predecessor.sequence.rawValue
+        func isOddEntry(_ number: Int32) -> Bool { number & Int32(numbersPerEntry) != 0 }
         // This cannot be true for both a contender and its successor.
-        let (own, bit) = (SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0, Int32(numbersPerEntry))
-        recording.isExpectedToMatch = own & bit != 0 && wait.predecessor.sequence.rawValue & bit == 0
-        // The exception follows a path's creator, which uses up the number 1. Without this record, `holdingSince` would be
-        // unknown for the third holder. It costs that holder a repeated release if its hold is short.
-        if own == 2, wait.predecessor.sequence.rawValue == 0, !policy.pathIsTemporary {
-            recording.isExpectedToMatch = true
-        }
+        let isOddBehindEven = isOddEntry(own) && !isOddEntry(predecessor)
+        // A path's creator uses up the number 1. Without its successor's record, `holdingSince` would be unknown for the
+        // third holder. The record costs that holder a repeated release if its hold is short.
+        let followsCreator = own == 2 && predecessor == 0 && !policy.pathIsTemporary
+        recording.isExpectedToMatch = isOddBehindEven || followsCreator
         recording.predecessor = wait.predecessor.string
         if wait.predecessorIsHead, !recording.hasRead, isConnected { actions.append(.readParent(step: step)) }
     }

@@ -22,7 +22,8 @@ extension QueueMachine {
         switch (phase, event) {
         case (.entering, .required) where exitReason != nil, (.entering, .gateClosed) where exitReason != nil: finish()
         case (.entering, .required): awaitRenewal(czxid: nil)
-        case (.entering, .gateClosed): expectsEmptyQueue ? retryAfterClosedGate(nil) : transition(to: .awaitingRenewal)
+        case (.entering, .gateClosed) where expectsEmptyQueue: retryAfterClosedGate(nil)
+        case (.entering, .gateClosed): transition(to: .awaitingRenewal)
         case (.awaitingRenewal, .blocked(let position)):
             lastKnownPosition = position
             if onlyIfAvailable { giveUp(.unavailable) }

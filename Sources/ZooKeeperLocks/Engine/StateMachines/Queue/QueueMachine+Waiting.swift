@@ -36,7 +36,8 @@ extension QueueMachine {
         guard let predecessor = view.predecessor, case .afterPredecessor(let isHead) = view.grantCondition else {
             touchScope = .ownAndFollowers
             // A listing requested before the child watch was set may be missing the latest change.
-            return watches[Self.allChildren] == .set ? transition(to: .firstWaiter(own)) : begin(.listAndWatch(own))
+            guard watches[Self.allChildren] == .set else { return begin(.listAndWatch(own)) }
+            return transition(to: .firstWaiter(own))
         }
         wait(
             Wait(
@@ -111,7 +112,7 @@ extension QueueMachine {
             guard case .waiting(let wait) = phase else { return }
             // For a semaphore, list again: the last listing may predate the watch, and no event reports the changes in
             // between.
-            policy.isSemaphore ? begin(.list(wait.own)) : advance(wait)
+            if policy.isSemaphore { begin(.list(wait.own)) } else { advance(wait) }
         case .failure(let failure) where failure.code == .noNode:
             watches[name] = nil
             handleDeletion(name)
@@ -153,8 +154,9 @@ extension QueueMachine {
         switch phase {
         case .waiting(var wait):
             if name == wait.own.name {
-                if !injectedBugs.ignoresOwnNode { begin(.enter) }
+                if injectedBugs.ignoresOwnNode { watches[name] = .set } else { begin(.enter) }
             } else if name == wait.predecessor.string {
+                if injectedBugs.grantsOnAnyDeletion { wait.predecessorIsHead = true }
                 wait.predecessorIsGone = true
                 advance(wait)
             } else if name == wait.secondPredecessor?.string {

@@ -18,7 +18,8 @@ struct RenewalGate: Sendable {
         markers = markers.filter { now < $0.value.end + .seconds(60) }
         guard let head = queue.contenders.first(where: { !PermitReserve.isReserveNode($0) }), head.isRenewalMarker
         else {
-            return markers[path] = nil
+            markers[path] = nil
+            return
         }
         guard markers[path]?.name != head else { return }
         if markers.count == Self.maximumPaths { _ = markers.popFirst() }
