@@ -206,14 +206,17 @@ extension QueueMachine {
             recordParentReadFailure(result)
         }
         guard case .waiting(var wait) = phase, wait.isReadingParent, wait.secondPredecessor != nil else { return }
-        // A later number comes from another znode at this path, whose data has been copied.
-        if let head = lastHead, wait.predecessor.precedes(head) { lastHead = nil }
+        // A head of this queue is the predecessor or has a lower number. Any other record was copied from another znode, or
+        // predates numbers that a server has repeated after the replay bug.
+        if let head = lastHead, head != wait.predecessor, !head.sequence.precedes(wait.predecessor.sequence) {
+            lastHead = nil
+        }
         guard case .success = result, wait.requiredLastHead.map({ lastHead?.sequence.precedes($0) == false }) ?? true
         else { return begin(.list(wait.own)) }
         wait.isReadingParent = false
         wait.secondPredecessor = nil
         wait.predecessorIsHead = true
-        if lastHead?.sequence == wait.predecessor.sequence { wait.predecessorIsGone = true }
+        if lastHead == wait.predecessor { wait.predecessorIsGone = true }
         advance(wait)
     }
 

@@ -112,6 +112,21 @@ import ZooKeeper
         #expect(harness.send(.parentRead(step: 1, .success(record))) == [grant])
     }
 
+    /// The data may have been copied from another path, or a server with the replay bug may have repeated the number.
+    @Test(arguments: [("1", "2"), ("2", "1")])
+    func lastHeadThatOnlySharesThePredecessorsNumberGrantsNothing(predecessor: String, head: String) {
+        func name(_ digit: String) -> String { Harness.name(2, uuid: "00000000-0000-0000-0000-00000000000\(digit)") }
+        var harness = Harness()
+        harness.enter()
+        harness.create(.success(Harness.own(5)))
+        harness.list(.success([Harness.other(1), name(predecessor), Harness.name(5)]))
+        for node in [name(predecessor), Harness.name(5)] { harness.send(.watched(node, .success(()))) }
+        harness.send(.watched(Harness.other(1), .failure(noNode)))
+        let record = ParentData.ours(lastHead: ContenderName(name(head)))
+        #expect(harness.send(.parentRead(step: 1, .success(record))) == [])
+        #expect(harness.send(.changed(name(predecessor), .deleted)) == [grant])
+    }
+
     @Test(arguments: [(nil, false), (1, false), (2, true), (3, true), (1 << 30, false)] as [(Int32?, Bool)])
     func queueIsListedUnlessLastHeadCoversTheThirdPredecessor(lastHead: Int32?, isConclusive: Bool) {
         var harness = Harness()
