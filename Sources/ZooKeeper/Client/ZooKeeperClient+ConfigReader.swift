@@ -95,11 +95,23 @@ extension ZooKeeperClient.Configuration {
     }
 
     /// Reads the settings, with `.v1` as the default behaviour version.
-    @available(*, deprecated, message: "add 'defaultBehaviorVersion: .v4'; this form defaults to .v1")
+    @available(
+        *, deprecated,
+        message: """
+            add 'defaultBehaviorVersion: .v4'; this form defaults to .v1, which can repeat a RunOnce body, such as a payment, \
+            after its caller is cancelled
+            """
+    )
     public init(config: ConfigReader) throws { try self.init(config: config, defaultBehaviorVersion: .v1) }
 
     /// Reads every setting except `servers`, with `.v1` as the default behaviour version.
-    @available(*, deprecated, message: "add 'defaultBehaviorVersion: .v4'; this form defaults to .v1")
+    @available(
+        *, deprecated,
+        message: """
+            add 'defaultBehaviorVersion: .v4'; this form defaults to .v1, which can repeat a RunOnce body, such as a payment, \
+            after its caller is cancelled
+            """
+    )
     public init(servers: String, config: ConfigReader) throws {
         try self.init(servers: servers, config: config, defaultBehaviorVersion: .v1)
     }

@@ -103,14 +103,26 @@ extension ZooKeeperClient {
         public var logger = Logger(label: "ZooKeeper")
 
         /// Creates a configuration with the default settings for the given ``servers``.
-        @available(*, deprecated, message: "add 'behaviorVersion: .v4' after 'servers'; this form selects .v1")
+        @available(
+            *, deprecated,
+            message: """
+                add 'behaviorVersion: .v4' after 'servers'; this form selects .v1, which can repeat a RunOnce body, such as a \
+                payment, after its caller is cancelled
+                """
+        )
         public init(servers: String) {
             self.servers = servers
         }
 
         /// Creates a configuration with the given settings. Each argument that is omitted or `nil` has the default
         /// value of its property.
-        @available(*, deprecated, message: "add 'behaviorVersion: .v4' after 'servers'; this form selects .v1")
+        @available(
+            *, deprecated,
+            message: """
+                add 'behaviorVersion: .v4' after 'servers'; this form selects .v1, which can repeat a RunOnce body, such as a \
+                payment, after its caller is cancelled
+                """
+        )
         @_disfavoredOverload
         public init(
             servers: String,

@@ -49,8 +49,9 @@ public struct RunOnce: Sendable {
 
         /// Whether cancelling the caller also cancels a computation that has started, and discards its result.
         ///
-        /// Set this if the caller feeds the computation, as with an upload. Otherwise a cancellation can truncate the input,
-        /// and the partial result is stored.
+        /// Set this if the caller feeds the computation, as with an upload, or if a lock's body calls it from `Task.detached`.
+        /// The computation must still throw if its input is truncated, because the input can end before the cancellation
+        /// arrives. Otherwise the partial result is stored.
         public var cancelsWithCaller: Bool = false
 
         /// Creates the default options.

@@ -61,7 +61,9 @@ public struct JobSchedule: Sendable {
             let expression = try CronExpression(expression)
             guard let timeZone = expression.zone.map(TimeZone.init(identifier:)) ?? timeZone else {
                 let name = expression.zone?.sanitized ?? ""
-                return .invalid("there is no time zone '\(name)'; use a name such as Europe/Berlin, or install tzdata")
+                return .invalid(
+                    "there is no time zone '\(name)'; use a name such as Europe/Berlin, and import Foundation in your "
+                        + "application, because FoundationEssentials has no named zones")
             }
             return CronSchedule(expression, in: timeZone.identifier).times(on: LocalClock(timeZone))
         } catch {

@@ -58,7 +58,7 @@ import Testing
         ("0 0 L * *", "day-of-month field"), ("0 0 0 * *", "day-of-month field"), ("0 0 * mon *", "the month field"),
         ("0 0 30 2 *", "day-of-month field"), ("0 0 31 4,jun */2", "no such day"), ("0 0 * * 8", "day-of-week field"),
         ("0 0 31 2 *", "JobSchedule.onRequest"), ("TZ=Tokyo 0 6 * * *", "no time zone 'Tokyo'"),
-        ("TZ= @daily", "no time zone"),
+        ("TZ= @daily", "no time zone"), ("TZ=Tokyo @daily", "import Foundation"),
         ("0 0 * * mond", "day-of-week field"), ("*/5 * * *", "but has 4; write *"), ("", "but has 0"),
         ("0 0 0 * * *", "but has 6"), ("@reboot", "@daily"),
         (String(repeating: "1,", count: 500) + "1 * * * *", "1000 bytes"),
