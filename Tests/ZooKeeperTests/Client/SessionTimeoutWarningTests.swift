@@ -22,10 +22,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func loweredTimeoutIsNotLoggedInMemory() async throws {
+    @Test(arguments: [nil, Duration.seconds(3)]) func loweredTimeoutIsNotLoggedInMemory(tickTime: Duration?)
+        async throws
+    {
         let lines = Recorder<String>()
-        let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600)).logging(to: lines)
-        try await MemoryEnsemble(tickTime: .seconds(3)).with(configuration) { _ in }
+        var configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600)).logging(to: lines)
+        configuration.tickTime = tickTime
+        try await MemoryEnsemble().with(configuration) { #expect($0.sessionTimeout == .seconds(10)) }
         await flushLog()
         #expect(!lines.all.contains { $0.contains("maxSessionTimeout") })
     }

@@ -187,6 +187,20 @@ final class SessionKeeper: Sendable {
         }
     }
 
+    private func checkNegotiatedTimeout(_ agreed: Duration) {
+        let asked = configuration.sessionTimeout
+        // The upper limit of an in-memory ensemble is no reason to change the real servers.
+        if factory.isInMemory, agreed.milliseconds < asked.milliseconds { return }
+        if let warning = configuration.warning(forNegotiatedTimeout: agreed) {
+            status.logger.report(
+                .warning, "\(warning)",
+                metadata: ["zookeeper.timeout.asked": "\(asked)", "zookeeper.timeout.agreed": "\(agreed)"])
+        }
+        if let note = configuration.note(onLoweredTimeout: agreed) {
+            status.logger.report(agreed * 2 < asked ? .warning : .notice, "\(note)")
+        }
+    }
+
     private func sessionChanged(_ session: Session, _ event: Session.Event, attempt: Int) {
         if case .shuttingDown = event { return }
         if event != .suspended { rejectionProbe.stop() }
@@ -195,17 +209,7 @@ final class SessionKeeper: Sendable {
         if session.validUntil(confirmed: false) != nil { chroot.recordFound() }
         switch event {
         case .connected(let epoch):
-            if epoch == 1, let warning = configuration.warning(forNegotiatedTimeout: session.timeout) {
-                status.logger.report(
-                    .warning, "\(warning)",
-                    metadata: [
-                        "zookeeper.timeout.asked": "\(configuration.sessionTimeout)",
-                        "zookeeper.timeout.agreed": "\(session.timeout)",
-                    ])
-            }
-            if epoch == 1, !factory.isInMemory, let note = configuration.note(onLoweredTimeout: session.timeout) {
-                status.logger.report(session.timeout * 2 < configuration.sessionTimeout ? .warning : .notice, "\(note)")
-            }
+            if epoch == 1 { checkNegotiatedTimeout(session.timeout) }
             post(.connected(session), of: attempt)
             directory.readMembers(in: session)
         case .suspended: post(.disconnected(session, hadResponse: session.hasReceivedResponse), of: attempt)
