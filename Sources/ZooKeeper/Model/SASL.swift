@@ -70,6 +70,9 @@ public struct SASL: Hashable, Sendable {
         SASL(mechanism: .kerberos(.principal(serverPrincipal), client: clientPrincipal))
     }
 
+    /// The user that the servers will see, or `nil` for Kerberos, where that depends on their settings.
+    package var user: String? { if case .digestMD5(let user, _) = mechanism { user } else { nil } }
+
     var validationError: ZooKeeperError? {
         let values: KeyValuePairs<String, String?> =
             switch mechanism {

@@ -21,6 +21,7 @@ struct MemoryClient {
     let timeout: Int64
     /// Identifies the client. All sessions of one client share this number.
     let owner: Int
+    let login: MemoryLogin
     /// The session ID, or 0 before the first connection.
     private(set) var sessionID: Int64 = 0
     private(set) var connection: ConnectionID?
@@ -39,11 +40,12 @@ struct MemoryClient {
     private var authenticating: [RequestID?] = []
     private var lastZxid: Int64 = 0
 
-    init(session: Session, root: NodePath, timeout: Int64, owner: Int) {
+    init(session: Session, root: NodePath, timeout: Int64, owner: Int, login: MemoryLogin = MemoryLogin()) {
         self.session = session
         self.root = root
         self.timeout = timeout
         self.owner = owner
+        self.login = login
     }
 
     // MARK: To the server
@@ -92,7 +94,7 @@ struct MemoryClient {
             lastZxid = max(lastZxid, zxid)
             guard let request = pendingRequests.removeValue(forKey: number) else { return ([], []) }
             if let watch = request.watch { watches.add(watch, for: request.request, result) }
-            return ([.response(request.id, result.map { $0.relative(to: root) })], [])
+            return ([.response(request.id, result.map { $0.relative(to: root) }.mapError(login.explaining))], [])
         case .event(let event):
             let relativeEvent = WatchEvent(event.kind, path: event.path.relative(to: root))
             return (watches.take(event).map { .event($0, relativeEvent) }, [])

@@ -36,6 +36,8 @@ import Darwin
 ///   3.9.2; older servers do deliver such events.
 /// - `ip` ACLs support IPv4 only, and every client has the address 127.0.0.1. Plugin authentication schemes,
 ///   super-users and quotas are not supported.
+/// - There are no TLS or SASL handshakes. A client with SASL DIGEST-MD5 has its configured user, whatever its password.
+///   Kerberos and client certificates prove no identity, and `x509` ACLs are rejected.
 /// - TTL znodes are always accepted. Real servers require `extendedTypesEnabled=true`.
 /// - There is no limit on packet size or on the number of connections, and the servers never slow down or throttle.
 /// - If a client's chroot is deleted along with its ancestors, the client does not recreate them.
@@ -95,7 +97,7 @@ public final class MemoryEnsemble: Sendable {
         let root = try Self.root(of: configuration)
         let (runtime, owner) = (runtime, runtime.reserveNumber())
         let client = try await ZooKeeperClient.connect(configuration) {
-            MemoryTransport(runtime, root: root, owner: owner)
+            MemoryTransport(runtime, root: root, owner: owner, login: MemoryLogin(configuration))
         }
         // The in-memory ensemble can respond before the client has adopted its new session, so wait for that.
         _ = await client.nextSession()

@@ -81,7 +81,7 @@ struct MemoryState {
     private mutating func connect(_ number: Int) {
         guard let client = clients[number], client.connection == nil, !disconnectedOwners.contains(client.owner),
             !client.hasEnded,
-            let connection = model.open(with: MemberID(0)),
+            let connection = model.open(with: MemberID(0), as: client.login.identity),
             let packet = clients[number]?.connecting(over: connection)
         else { return }
         clientNumbers[connection] = number

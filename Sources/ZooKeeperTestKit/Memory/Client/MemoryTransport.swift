@@ -6,20 +6,23 @@ final class MemoryTransport: Transport {
     private let runtime: MemoryRuntime
     private let root: NodePath
     private let owner: Int
+    private let login: MemoryLogin
     private let number: Int
     private let isClosed = Locked(false)
 
     /// - Parameter owner: A number that identifies the client across all of its sessions. Use 0 if no test will
     ///   disconnect the client.
-    init(_ runtime: MemoryRuntime, root: NodePath, owner: Int = 0) {
+    init(_ runtime: MemoryRuntime, root: NodePath, owner: Int = 0, login: MemoryLogin = MemoryLogin()) {
         self.runtime = runtime
         self.root = root
         self.owner = owner
+        self.login = login
         number = runtime.reserveNumber()
     }
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
-        let client = MemoryClient(session: session, root: root, timeout: timeout.milliseconds, owner: owner)
+        let client = MemoryClient(
+            session: session, root: root, timeout: timeout.milliseconds, owner: owner, login: login)
         let number = number
         runtime.schedule { $0.add(client, as: number) }
     }

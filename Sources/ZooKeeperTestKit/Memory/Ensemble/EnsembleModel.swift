@@ -98,11 +98,12 @@ package struct EnsembleModel: Hashable, Sendable {
     // MARK: Clients
 
     /// Opens a connection to a member. Returns `nil` if the member is not currently serving clients.
-    package mutating func open(with member: MemberID) -> ConnectionID? {
+    package mutating func open(with member: MemberID, as login: Identity? = nil) -> ConnectionID? {
         guard members[member]?.isServing == true else { return nil }
         lastConnection += 1
         let id = ConnectionID(lastConnection)
         connections[id] = Connection(member: member)
+        if let login { connections[id]?.identities.append(login) }
         return id
     }
 

@@ -34,7 +34,7 @@ enum AccessControl {
         var complete: [ACL] = []
         for entry in unique {
             switch entry.scheme {
-            case "world" where entry.id == "anyone":
+            case "world" where entry.id == "anyone", "sasl":
                 complete.append(entry)
             case "auth":
                 // An IP address does not count as an authenticated identity.
