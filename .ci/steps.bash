@@ -28,7 +28,7 @@ end_last_step() {
     end_step
 }
 
-# Stops the remaining commands, and prints the time of each step.
+# Stops the remaining commands, and prints the time of each step or the summary of a candidate.
 finish() {
     local job
     for job in "${background[@]}"; do
@@ -42,6 +42,7 @@ finish() {
         printf '\n%6s %6s  %s\n' Start Time Step
         sort -s -t : -k 1,1n -k 2,2n "$scratch/times"
     fi
+    [ ! -e "$scratch/candidate" ] || cat "$scratch/candidate"
     rm -rf "$scratch"
 }
 

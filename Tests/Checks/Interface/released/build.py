@@ -14,11 +14,11 @@ OPTIONS = {"-Xcc", "-Xfrontend", "-swift-version", "-enable-upcoming-feature", "
 class Builder:
     """Builds into `folder`, and compiles a module again only if its sources or the modules before it have changed."""
 
-    def __init__(self, folder: Path, targets: list[str]) -> None:
-        """Builds `targets` with SwiftPM. The additional modules can import these and their dependencies."""
+    def __init__(self, folder: Path, targets: list[str], skips_build: bool) -> None:
+        """Builds `targets` with SwiftPM, unless `skips_build`. The additional modules can import these and their dependencies."""
         # The second variable adds the slow test targets to the manifest, whose options `compile` needs.
         environment = {**os.environ, "SWIFT_DETERMINISTIC_HASHING": "1", "ZOOKEEPER_LOCKS_TESTS": "all"}
-        for target in targets:
+        for target in [] if skips_build else targets:
             command = ["swift", "build", "--quiet", "--build-system", "native", "--target", target]
             subprocess.run(command, cwd=ROOT, env=environment, check=True)
         plan = json.loads((DEBUG / "description.json").read_text())

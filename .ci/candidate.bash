@@ -1,0 +1,113 @@
+# The stages that prove a release candidate, and the function with which .ci/run runs them in turn.
+# .ci/run defines the build options that they use.
+# shellcheck disable=SC2154
+
+# Each stage with its time limit in minutes, which is at least twice what it needs on two 2 GHz cores, with its builds.
+# The first four share the debug build, and `extended` ends by replacing that with the one that `new-package` needs.
+candidate_steps=(
+    released:150 snapshots:60 fuzz:60 soak:80 extended:180 new-package:40 deb:40 simulation:100
+    thread-sanitizer:100 address-sanitizer:100
+)
+
+stage_released() {
+    once build_all_tests build_workers
+    local listing commit status=0
+    for listing in Tests/Checks/Interface/released/*.toml; do
+        commit=$(basename "$listing" .toml)
+        step "the tests of the release $commit"
+        Tests/Checks/Interface/released-tests --skip-build "$commit" || status=$?
+    done
+    return "$status"
+}
+
+stage_snapshots() {
+    once build_all_tests
+    step "loading the snapshots of the current server"
+    run_tests Tests/Checks/SnapshotReplay/check 30 "${debug[@]}" --skip-build
+}
+
+stage_fuzz() {
+    once build_all_tests
+    step "five minutes of fuzzing"
+    Tests/Checks/fuzz 300 "${debug[@]}"
+}
+
+stage_soak() {
+    once build_examples
+    step "ten minutes of the soak test on the current server"
+    ./zk-config/setup --current
+    ZOOKEEPER_CLASSPATH="$PWD/.build/current/*" .build/debug/soak --minutes 10 --mixed-transports
+}
+
+stage_new-package() {
+    step "the README's package"
+    precompile_cxx_headers
+    with_default_traits Tests/Checks/new-package "${debug[@]}"
+}
+
+stage_deb() {
+    step "the Debian package"
+    with_default_traits Tests/Checks/deb
+}
+
+stage_simulation() {
+    # No two runs use the same seeds.
+    local first=$((EPOCHSECONDS * 1000000))
+    step "ten minutes of the simulation, from the seed $first"
+    ./zk-config/setup
+    run_tests with_default_traits ZOOKEEPER_LOCKS_TESTS=thorough \
+        SIMULATION_SEEDS="$first..<$((first + 1000000))" SIMULATION_MINUTES=10 \
+        swift test -c release "${flags[@]}" --filter RandomScheduleTests
+}
+
+stage_thread-sanitizer() {
+    step "the unit and smoke tests under the thread sanitizer"
+    ./zk-config/setup
+    ZOOKEEPER_LOCKS_TESTS=quick run_tests Tests/Checks/sanitize thread
+    step "the same over SwiftNIO, without the recipes' in-memory tests"
+    ZOOKEEPER_LOCKS_TESTS=quick ZOOKEEPER_TRANSPORT=nio run_tests Tests/Checks/sanitize thread --skip '^ZooKeeperLocksTests\.'
+}
+
+stage_address-sanitizer() {
+    step "the C transport's tests under the address sanitizer"
+    ./zk-config/setup --interop
+    local tests
+    tests="^ZooKeeperTests\.|$(suites_in Client)|$(suites_in Smoke)|/ClientProxy/"
+    run_tests with_default_traits Tests/Checks/sanitize address --filter "$tests" --filter "$(suites_in Security)"
+    step "the same with the multi-threaded C client, which has no TLS or SASL"
+    run_tests with_default_traits ZOOKEEPER_C_CLIENT=libzookeeper_mt.so.2 Tests/Checks/sanitize address --filter "$tests"
+}
+
+# Prints the commit of the working tree, with a mark if the tree differs from it.
+tested_commit() { echo "$(git rev-parse --short=8 HEAD)$(git status --porcelain | sed 's/.*/+changes/;q')"; }
+
+# Runs one stage in a process of its own, and adds its line to the summary.
+run_candidate_step() {
+    local name=$1 limit=$2 start=$SECONDS commit status=0 result
+    commit=$(tested_commit)
+    # `timeout` stops the stage's whole process group, which Ctrl-C does not reach. `finish` stops a job instead.
+    timeout --kill-after 1m "${limit}m" .ci/run "$name" </dev/null &
+    wait "$!" || status=$?
+    case $status in
+        0) result=passed ;;
+        124) result="FAILED: not finished after $limit minutes" ;;
+        *) result="FAILED with the status $status" ;;
+    esac
+    printf '%-18s %-16s %7s  %s\n' "$name" "$commit" "$(minutes $((SECONDS - start)))" "$result" >>"$scratch/candidate"
+}
+
+# Runs the given steps, or all of them, and continues after a failure.
+run_candidate() {
+    local names=("${candidate_steps[@]%:*}") name entry
+    for name in "$@"; do
+        printf '%s\n' "${names[@]}" | grep -qxF -- "$name" && continue
+        echo "Unknown step '$name'. The steps of a candidate are: ${names[*]}" >&2
+        exit 64
+    done
+    printf '\n%-18s %-16s %7s  %s\n' Step Commit Time Result >"$scratch/candidate"
+    for entry in "${candidate_steps[@]}"; do
+        name=${entry%:*}
+        if [[ $# -eq 0 || " $* " == *" $name "* ]]; then run_candidate_step "$name" "${entry#*:}"; fi
+    done
+    ! grep -q FAILED "$scratch/candidate"
+}
