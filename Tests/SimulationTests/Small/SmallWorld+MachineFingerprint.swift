@@ -99,7 +99,7 @@ extension SmallWorld {
             add(wait.own, to: &hash)
             add(wait.predecessor.string, to: &hash)
             if let forerunner = wait.secondPredecessor { add(forerunner.string, to: &hash) } else { hash.add(1) }
-            hash.add(wait.requiredLastHead.map { Int(wait.predecessor.sequence.rawValue - $0.rawValue) } ?? -1)
+            hash.add(wait.requiredLastHead.map { Int(wait.predecessor.sequence.rawValue - $0.sequence.rawValue) } ?? -1)
             for flag in [wait.predecessorIsHead, wait.predecessorIsGone, wait.isReadingParent] { hash.add(flag) }
         case .verifying(let own):
             hash.add(8)

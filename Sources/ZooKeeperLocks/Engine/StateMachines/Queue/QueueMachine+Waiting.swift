@@ -23,7 +23,7 @@ extension QueueMachine {
         /// The contender ahead of the predecessor, for as long as it may still exist.
         var secondPredecessor: ContenderName?
         /// See ``QueueView/requiredLastHead``.
-        var requiredLastHead: SequenceNumber?
+        var requiredLastHead: ContenderName?
         /// Whether the predecessor is known to be the head of the queue.
         var predecessorIsHead: Bool
         var predecessorIsGone = false
@@ -206,13 +206,13 @@ extension QueueMachine {
             recordParentReadFailure(result)
         }
         guard case .waiting(var wait) = phase, wait.isReadingParent, wait.secondPredecessor != nil else { return }
-        // A head of this queue is the predecessor or has a lower number. Any other record was copied from another znode, or
-        // predates numbers that a server has repeated after the replay bug.
-        if let head = lastHead, head != wait.predecessor, !head.sequence.precedes(wait.predecessor.sequence) {
-            lastHead = nil
-        }
-        guard case .success = result, wait.requiredLastHead.map({ lastHead?.sequence.precedes($0) == false }) ?? true
-        else { return begin(.list(wait.own)) }
+        // Compare whole names, because a number proves nothing if the data was copied from another znode, or if a server has
+        // repeated numbers after the replay bug.
+        let earlierContendersHaveLeft =
+            wait.requiredLastHead.map {
+                lastHead == $0 || lastHead == wait.secondPredecessor || lastHead == wait.predecessor
+            } ?? true
+        guard case .success = result, earlierContendersHaveLeft else { return begin(.list(wait.own)) }
         wait.isReadingParent = false
         wait.secondPredecessor = nil
         wait.predecessorIsHead = true

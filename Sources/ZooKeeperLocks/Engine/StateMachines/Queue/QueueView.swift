@@ -33,9 +33,9 @@ struct QueueView: Hashable, Sendable {
     var predecessor: ContenderName?
     /// The next blocking contender ahead of the predecessor, or `nil` if there is none or watching it would not help.
     var secondPredecessor: ContenderName?
-    /// The lowest last head which shows that the predecessor is the head once the second predecessor has been deleted, or
+    /// The earliest last head which shows that the predecessor is the head once the second predecessor has been deleted, or
     /// `nil` if that deletion shows it by itself.
-    var requiredLastHead: SequenceNumber?
+    var requiredLastHead: ContenderName?
     /// The first contender in the queue, which holds the lock or is next to hold it.
     var head: ContenderName
     var grantCondition = GrantCondition.now
@@ -63,7 +63,7 @@ struct QueueView: Hashable, Sendable {
             } else if secondPredecessor == nil, policy.isConclusive(contender) {
                 secondPredecessor = contender
             } else {
-                (secondPredecessor, requiredLastHead) = (secondPredecessor ?? contender, contender.sequence)
+                (secondPredecessor, requiredLastHead) = (secondPredecessor ?? contender, contender)
                 break
             }
         }

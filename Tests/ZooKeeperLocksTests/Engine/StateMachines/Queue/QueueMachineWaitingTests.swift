@@ -138,6 +138,16 @@ import ZooKeeper
         #expect(harness.send(.parentRead(step: 1, .success(data))) == (isConclusive ? [] : [.list(step: 2)]))
     }
 
+    @Test(arguments: [2, 3, 4] as [Int32]) func lastHeadThatWasNeverInTheQueueCausesAListing(number: Int32) {
+        var harness = Harness()
+        harness.enter()
+        harness.create(.success(Harness.own(5)))
+        harness.list(.success([Harness.other(2), Harness.other(3), Harness.other(4), Harness.name(5)]))
+        harness.send(.watched(Harness.other(3), .failure(noNode)))
+        let stale = ContenderName(Harness.name(number, uuid: "00000000-0000-0000-0000-000000000001"))
+        #expect(harness.send(.parentRead(step: 1, .success(.ours(lastHead: stale)))) == [.list(step: 2)])
+    }
+
     @Test func yieldByLocalPredecessorGrantsLock() {
         var harness = Harness.third()
         #expect(harness.send(.predecessorYielded(Harness.other(1))) == [])
