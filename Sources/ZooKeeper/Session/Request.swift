@@ -56,6 +56,8 @@ package struct RequestFailure: Error, Hashable, Sendable {
     /// Whether the session ended before the request was sent, in which case it can be retried in the next session.
     package var wasNeverSent: Bool
     var passwordFlaw: PasswordFlaw?
+    /// See ``TransportError/lacksIdentity``.
+    var lacksIdentity: Bool = false
     package var failedOperation: Int?
     package var detail: String
 
@@ -79,6 +81,11 @@ package struct RequestFailure: Error, Hashable, Sendable {
             code, operation: operation, path: path, detail: detail.isEmpty ? advice(operation, path) : detail,
             outcomeIsUnknown: outcomeIsUnknown, failedOperation: failedOperation)
         if let passwordFlaw { error.detail += "; \(passwordFlaw)" }
+        if lacksIdentity {
+            error.detail +=
+                "; MemoryEnsemble cannot know the identity that Kerberos or a certificate proves, so test with "
+                + "SASL.digestMD5 or a TestServer"
+        }
         if code == .tooManyEphemeralNodes, wasNeverSent { error.diagnosis = .tooLarge }
         return error
     }

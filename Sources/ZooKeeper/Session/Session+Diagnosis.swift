@@ -17,6 +17,7 @@ extension Session {
         guard let completion else { return }
         var failure = details.failure(error)
         if error.code == .notAuthorized { failure.passwordFlaw = passwordFlaw }
+        failure.lacksIdentity = error.lacksIdentity
         guard error.mayBeLocalSession else { return completion(.failure(failure)) }
         // In a transaction, a follower rejects a local session with the same code as an expired one. For a single
         // create, the codes differ. The parent of this path does not exist, so nothing is created.

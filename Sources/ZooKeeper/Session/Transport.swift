@@ -45,6 +45,8 @@ package struct TransportError: Error, Hashable, Sendable {
     /// Whether a transaction failed with `sessionExpired` on an operation that creates an ephemeral znode. A follower
     /// also returns that error for a local session that is still alive.
     var mayBeLocalSession = false
+    /// Whether the in-memory ensemble applied an ACL without an identity that a real server would know.
+    package var lacksIdentity: Bool = false
     package var detail: String
 
     package init(

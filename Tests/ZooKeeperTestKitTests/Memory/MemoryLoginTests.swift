@@ -1,6 +1,7 @@
 import TestSupport
 import Testing
 import ZooKeeper
+import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests the identities that `MemoryEnsemble` derives from a client's SASL and TLS settings.
@@ -31,6 +32,16 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func errorOfAClientWithoutALoginNamesNoLimit() async throws {
+        try await MemoryEnsemble().with(Self.configuration()) { client in
+            let error = await #expect(throws: ZooKeeperError.self) {
+                try await client.create(NodePath("/a"), acl: [.creator])
+            }
+            #expect(error?.code == .invalidACL)
+            #expect(error?.detail.contains("MemoryEnsemble") == false)
+        }
+    }
+
     @Test(
         arguments: [
             configuration(.kerberos(clientPrincipal: "shop@EXAMPLE.COM")),
@@ -40,11 +51,10 @@ import ZooKeeperTestKit
         async throws
     {
         try await MemoryEnsemble().with(configuration) { client in
-            let error = await #expect(throws: ZooKeeperError.self) {
-                try await client.create(NodePath("/private"), acl: [acl])
-                _ = try await client.get(NodePath("/private"))
-            }
-            #expect(error?.detail.contains("MemoryEnsemble") == true, "\(String(describing: error))")
+            let lock = try client.lock("/private", options: .init(acl: [acl]))
+            let error = try #require(await #expect(throws: LockError.self) { try await lock.acquire() })
+            #expect("\(error)".contains("MemoryEnsemble"))
+            #expect("\(error)".contains(acl.scheme == "sasl" ? "the permission 'create' is missing" : "invalidACL"))
         }
     }
 }

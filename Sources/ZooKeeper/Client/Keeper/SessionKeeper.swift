@@ -187,10 +187,10 @@ final class SessionKeeper: Sendable {
         }
     }
 
-    private func checkNegotiatedTimeout(_ agreed: Duration) {
+    private func checkNegotiatedTimeout(_ timeout: Duration) {
         let asked = configuration.sessionTimeout
         // The upper limit of an in-memory ensemble is no reason to change the real servers.
-        if factory.isInMemory, agreed.milliseconds < asked.milliseconds { return }
+        let agreed = factory.isInMemory ? max(timeout, asked) : timeout
         if let warning = configuration.warning(forNegotiatedTimeout: agreed) {
             status.logger.report(
                 .warning, "\(warning)",

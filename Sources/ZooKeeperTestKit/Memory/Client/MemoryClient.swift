@@ -94,7 +94,7 @@ struct MemoryClient {
             lastZxid = max(lastZxid, zxid)
             guard let request = pendingRequests.removeValue(forKey: number) else { return ([], []) }
             if let watch = request.watch { watches.add(watch, for: request.request, result) }
-            return ([.response(request.id, result.map { $0.relative(to: root) }.mapError(login.explaining))], [])
+            return ([.response(request.id, result.map { $0.relative(to: root) }.mapError(login.marking))], [])
         case .event(let event):
             let relativeEvent = WatchEvent(event.kind, path: event.path.relative(to: root))
             return (watches.take(event).map { .event($0, relativeEvent) }, [])

@@ -7,13 +7,10 @@ struct MemoryLogin: Sendable {
     /// Whether a real server would derive a further identity from a Kerberos ticket or a certificate.
     var hasUnknownIdentity: Bool = false
 
-    /// Adds this ensemble's limit to an error that a real server might not return.
-    func explaining(_ error: TransportError) -> TransportError {
-        guard error.code == .invalidACL || (error.code == .notAuthorized && hasUnknownIdentity) else { return error }
+    /// Marks an error that a real server might not return, so that its description names this ensemble's limit.
+    func marking(_ error: TransportError) -> TransportError {
         var error = error
-        error.detail =
-            "\(error.code.advice). MemoryEnsemble has no scheme 'x509', and cannot know the identity that Kerberos or a "
-            + "certificate proves; for those, test with SASL.digestMD5 or a TestServer"
+        error.lacksIdentity = hasUnknownIdentity && (error.code == .invalidACL || error.code == .notAuthorized)
         return error
     }
 }
