@@ -59,8 +59,8 @@ extension LeaderElection {
     /// ```
     ///
     /// If the instance loses leadership, the running service is cancelled and the instance rejoins the election. If the
-    /// service returns on its own, the instance resigns and rejoins behind all other candidates. Since the behaviour
-    /// version `.v3`, it also does so if `make` or the service throws. During a graceful shutdown, the service is
+    /// service returns on its own, the instance resigns and rejoins behind all other candidates. With the behaviour
+    /// version `.v3` or later, it also does so if `make` or the service throws. During a graceful shutdown, the service is
     /// notified like any other service in the group, and the instance resigns after the service has finished.
     ///
     /// If the leader is asked to resign, for example with `zklock revoke`, only its service shuts down gracefully. The

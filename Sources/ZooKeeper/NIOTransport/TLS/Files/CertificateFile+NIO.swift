@@ -21,7 +21,7 @@ extension CertificateFile {
             } else if !encodings.isEmpty,
                 encoding.isEmpty || (try? NIOSSLCertificate(bytes: encoding, format: .der)) == nil
             {
-                // If BoringSSL can decode the certificate, it is intact but not strict DER, and is only skipped.
+                // BoringSSL cannot decode it either. A certificate that it can decode is only not strict DER, and is skipped.
                 throw failure("a certificate in it is damaged or incomplete")
             }
         }

@@ -62,7 +62,7 @@ extension MultiLockMachine {
             finish()
         case .failure(let failure) where failure.code == .noNode:
             // The transaction reports only the first missing parent, so create all of them.
-            policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
+            if policy.createsPathAgain(after: parentAttempts) { begin(.createParents) } else { fail(failure, "create") }
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:

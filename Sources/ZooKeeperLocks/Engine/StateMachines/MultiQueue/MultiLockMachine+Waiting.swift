@@ -73,7 +73,7 @@ extension MultiLockMachine {
                 hasLostPosition = true
             case .lose(let reason):
                 // Our znode at the head of this queue has been deleted.
-                isHeld ? lose(reason) : (hasLostPosition = true)
+                if isHeld { lose(reason) } else { hasLostPosition = true }
             case .notifyRevocation(let request):
                 revocation = request
                 if isHeld { actions.append(.notifyRevocation(request)) }
@@ -113,7 +113,7 @@ extension MultiLockMachine {
         // In queues where the contender became the head earlier, its znode must be watched in the current connection.
         // Otherwise the znode could have been deleted unnoticed.
         let nodesAreKnownToExist = heads.allSatisfy { newHeads.contains($0) || queues[$0].watchesOwnNode }
-        nodesAreKnownToExist && leaseIsValid ? grant() : begin(.verify)
+        if nodesAreKnownToExist, leaseIsValid { grant() } else { begin(.verify) }
     }
 
     private mutating func grant() {

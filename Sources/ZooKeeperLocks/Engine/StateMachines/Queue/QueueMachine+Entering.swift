@@ -113,7 +113,7 @@ extension QueueMachine {
         case .failure where exitReason != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
-            policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
+            if policy.createsPathAgain(after: parentAttempts) { begin(.createParents) } else { fail(failure, "create") }
         case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
