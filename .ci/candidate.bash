@@ -3,11 +3,13 @@
 # shellcheck disable=SC2154
 
 # Each stage with its time limit in minutes, which is at least twice what it needs on two 2 GHz cores, with its builds.
-# The first four share the debug build, and `extended` ends by replacing that with the one that `new-package` needs.
+# The first five share the debug build, which `extended` replaces at its end.
 candidate_steps=(
     released:150 snapshots:60 fuzz:60 soak:80 extended:180 new-package:40 deb:40 simulation:100
     thread-sanitizer:100 address-sanitizer:100
 )
+
+as_a_user() { with_default_traits env -u ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS "$@"; }
 
 stage_released() {
     once build_all_tests build_workers
@@ -41,13 +43,12 @@ stage_soak() {
 
 stage_new-package() {
     step "the README's package"
-    precompile_cxx_headers
-    with_default_traits Tests/Checks/new-package "${debug[@]}"
+    as_a_user Tests/Checks/new-package
 }
 
 stage_deb() {
     step "the Debian package"
-    with_default_traits Tests/Checks/deb
+    as_a_user Tests/Checks/deb
 }
 
 stage_simulation() {
@@ -85,9 +86,11 @@ tested_commit() { echo "$(git rev-parse --short=8 HEAD)$(git status --porcelain 
 run_candidate_step() {
     local name=$1 limit=$2 start=$SECONDS commit status=0 result
     commit=$(tested_commit)
-    # `timeout` stops the stage's whole process group, which Ctrl-C does not reach. `finish` stops a job instead.
-    timeout --kill-after 1m "${limit}m" .ci/run "$name" </dev/null &
-    wait "$!" || status=$?
+    # SwiftPM's children have their own process groups, so only a session identifies all processes of a step.
+    setsid timeout --kill-after 1m "${limit}m" .ci/run "$name" </dev/null &
+    step_session=$!
+    wait "$step_session" || status=$?
+    end_session
     case $status in
         0) result=passed ;;
         124) result="FAILED: not finished after $limit minutes" ;;
@@ -104,6 +107,9 @@ run_candidate() {
         echo "Unknown step '$name'. The steps of a candidate are: ${names[*]}" >&2
         exit 64
     done
+    unset ZOOKEEPER_TRANSPORT ZOOKEEPER_C_CLIENT ZOOKEEPER_CLASSPATH
+    # The steps have no terminal on which `sudo` could ask for a password.
+    ./zk-config/setup --interop --examples
     printf '\n%-18s %-16s %7s  %s\n' Step Commit Time Result >"$scratch/candidate"
     for entry in "${candidate_steps[@]}"; do
         name=${entry%:*}

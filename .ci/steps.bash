@@ -4,6 +4,7 @@ scratch=$(mktemp -d)
 background=()
 current_step=
 placement=
+step_session=
 trap finish EXIT
 
 minutes() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
@@ -28,6 +29,12 @@ end_last_step() {
     end_step
 }
 
+# Kills the processes that a step of a candidate has left behind.
+end_session() {
+    [ -z "$step_session" ] || pkill -KILL -s "$step_session" || true
+    step_session=
+}
+
 # Stops the remaining commands, and prints the time of each step or the summary of a candidate.
 finish() {
     local job
@@ -37,6 +44,7 @@ finish() {
     done
     for job in $(jobs -p); do kill "$job" 2>/dev/null || true; done
     wait
+    end_session
     end_last_step
     if [ -e "$scratch/times" ]; then
         printf '\n%6s %6s  %s\n' Start Time Step
@@ -105,6 +113,6 @@ run_tests() {
         exit 1
     fi
     printf '\n== failures\n'
-    grep -a -A 4 -E 'recorded an issue|error:|Fatal error|exited with' "$log" || tail -n 40 "$log"
+    grep -a -A 4 -E 'recorded an issue|Sanitizer:|error:|Fatal error|exited with' "$log" || tail -n 40 "$log"
     exit 1
 }
