@@ -1,6 +1,6 @@
 # The stages that prove a release candidate, and the function with which .ci/run runs them in turn.
-# .ci/run defines the build options that they use.
-# shellcheck disable=SC2154
+# It shares variables with .ci/run and steps.bash.
+# shellcheck disable=SC2034,SC2154
 
 # Each stage with its time limit in minutes, which is at least twice what it needs on two 2 GHz cores, with its builds.
 # The first five share the debug build, which `extended` replaces at its end.
@@ -86,16 +86,19 @@ tested_commit() { echo "$(git rev-parse --short=8 HEAD)$(git status --porcelain 
 run_candidate_step() {
     local name=$1 limit=$2 start=$SECONDS commit status=0 result
     commit=$(tested_commit)
-    # SwiftPM's children have their own process groups, so only a session identifies all processes of a step.
+    # SwiftPM's children have their own process groups, so the step gets a session.
     setsid timeout --kill-after 1m "${limit}m" .ci/run "$name" </dev/null &
-    step_session=$!
+    step_session=$! running_step=$name
     wait "$step_session" || status=$?
     end_session
-    case $status in
-        0) result=passed ;;
-        124) result="FAILED: not finished after $limit minutes" ;;
-        *) result="FAILED with the status $status" ;;
-    esac
+    running_step=
+    if [ "$status" -eq 0 ]; then
+        result=passed
+    elif [ $((SECONDS - start)) -ge $((limit * 60)) ]; then
+        result="FAILED: not finished after $limit minutes"
+    else
+        result="FAILED with the status $status"
+    fi
     printf '%-18s %-16s %7s  %s\n' "$name" "$commit" "$(minutes $((SECONDS - start)))" "$result" >>"$scratch/candidate"
 }
 

@@ -4,6 +4,7 @@ scratch=$(mktemp -d)
 background=()
 current_step=
 placement=
+running_step=
 step_session=
 trap finish EXIT
 
@@ -29,28 +30,35 @@ end_last_step() {
     end_step
 }
 
-# Kills the processes that a step of a candidate has left behind.
+# Kills the processes that a step of a candidate has left behind. They first get time to stop their servers, which run in
+# other sessions.
 end_session() {
-    [ -z "$step_session" ] || pkill -KILL -s "$step_session" || true
+    [ -n "$step_session" ] || return 0
+    local deadline=$((SECONDS + 20))
+    while [ "$SECONDS" -lt "$deadline" ] && pgrep -s "$step_session" >/dev/null; do sleep 0.2; done
+    pkill -KILL -s "$step_session" || true
     step_session=
 }
 
 # Stops the remaining commands, and prints the time of each step or the summary of a candidate.
 finish() {
     local job
+    # A second Ctrl-C must not leave a step of a candidate running.
+    [ -z "$step_session" ] || trap '' INT TERM HUP
     for job in "${background[@]}"; do
         # A job that has already ended may have failed too.
         kill -- "-$job" 2>/dev/null || wait "$job" || tail -n 40 "$scratch/$job.log"
     done
     for job in $(jobs -p); do kill "$job" 2>/dev/null || true; done
-    wait
     end_session
+    wait
     end_last_step
     if [ -e "$scratch/times" ]; then
         printf '\n%6s %6s  %s\n' Start Time Step
         sort -s -t : -k 1,1n -k 2,2n "$scratch/times"
     fi
     [ ! -e "$scratch/candidate" ] || cat "$scratch/candidate"
+    [ -z "$running_step" ] || echo "$running_step was interrupted, and no later step ran."
     rm -rf "$scratch"
 }
 
