@@ -57,8 +57,9 @@ extension HeldResource {
 
     /// Records a loss and stops the holder, without blocking. A call of ``finishLoss()`` must follow on another thread.
     func stop(because reason: LossReason) {
+        // The session may recover before that call.
+        if recordLoss(reason) { freezeValidity() }
         // Another thread may have recorded the loss, and be delayed before it stops the holder.
-        _ = recordLoss(reason)
         guard withHoldState({ $0.mustEndStreams }) else { return stopHolder() }
         client.bodyCancellations.deliver { [self] in stopHolder() }
     }

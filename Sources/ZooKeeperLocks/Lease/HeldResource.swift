@@ -7,6 +7,8 @@ protocol HeldResource: AnyObject, Sendable {
 
     var path: NodePath { get }
     var client: ZooKeeperClient { get }
+    /// The instant until which the session is guaranteed to be alive.
+    var validUntil: ContinuousClock.Instant { get }
 
     func withHoldState<R: Sendable>(_ body: (inout HoldState<Event>) -> R) -> R
 
@@ -104,15 +106,22 @@ extension HeldResource {
     ///
     /// Without this cleanup, an application that retains a lost lease or batch would block all other contenders for as
     /// long as its session is alive.
-    func cleanUp(
-        after reason: LossReason, validUntil: ContinuousClock.Instant, _ remove: @escaping @Sendable (Self) -> Void
-    ) {
+    func cleanUp(after reason: LossReason, _ remove: @escaping @Sendable (Self) -> Void) {
         // In this case ``forceRelease(after:)`` cleans up instead, after the holder's grace period.
         guard reason != .heldTooLong else { return }
-        withHoldState { if $0.bodyStage == .notStarted { $0.finalValidity = $0.finalValidity ?? Uptime(validUntil) } }
-        schedule(at: max(validUntil, .now + Self.stopGracePeriod)) { holder in
+        schedule(at: max(freezeValidity(), .now + Self.stopGracePeriod)) { holder in
             if holder.withHoldState({ $0.bodyStage }) == .notStarted { remove(holder) }
         }
+    }
+
+    /// Keeps a recovery of the session from extending a lost resource that has no body, and returns its validity.
+    @discardableResult
+    func freezeValidity() -> ContinuousClock.Instant {
+        let current = Uptime(validUntil)
+        return withHoldState { state in
+            if state.bodyStage == .notStarted { state.finalValidity = state.finalValidity ?? current }
+            return state.finalValidity ?? current
+        }.instant
     }
 
     // MARK: Maximum hold

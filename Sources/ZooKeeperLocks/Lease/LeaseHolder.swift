@@ -21,6 +21,8 @@ protocol LeaseHolder: HeldResource where Event == LeaseEvent {
 }
 
 extension LeaseHolder {
+    var validUntil: ContinuousClock.Instant { contender.validUntil }
+
     func releaseUncollected() { requestRelease() }
 
     func recordLoss(_ reason: LossReason) -> Bool { withHoldState { $0.recordLoss(reason) } }
@@ -37,7 +39,7 @@ extension LeaseHolder {
             if let session = contender.session { onRelease(session.delayShutdownForStoppingHolder()) }
             logLoss(reason)
         }
-        if let reason { cleanUp(after: reason, validUntil: contender.validUntil) { $0.requestRelease() } }
+        if let reason { cleanUp(after: reason) { $0.requestRelease() } }
     }
 
     private func logLoss(_ reason: LossReason) {

@@ -148,7 +148,7 @@ extension ClaimedBatch: HeldResource {
             onRelease(session.delayShutdownForStoppingHolder())
             stopRenewal()
         }
-        if let reason { cleanUp(after: reason, validUntil: validUntil) { $0.removeUnreleased() } }
+        if let reason { cleanUp(after: reason) { $0.removeUnreleased() } }
     }
 
     func forceRelease(after limit: Duration) {
