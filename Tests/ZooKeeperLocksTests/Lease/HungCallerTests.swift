@@ -108,7 +108,9 @@ private actor Instance {
                 }
             }
             try await call.value
-            #expect(runs.value == 1)
+            #expect(runs.value <= 1)
+            // A lease that has expired runs no body.
+            #expect(runs.value > 0, .timing)
         }
     }
 
