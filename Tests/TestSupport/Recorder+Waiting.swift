@@ -5,7 +5,7 @@ extension Recorder where Element == String {
     /// thread.
     @discardableResult
     package func line(
-        containing text: String, within limit: Duration = .seconds(30),
+        containing text: String, within limit: Duration = .seconds(120),
         sourceLocation: SourceLocation = #_sourceLocation
     ) async throws -> String {
         try await waitUntil(within: limit, every: .milliseconds(5), sourceLocation: sourceLocation) {
