@@ -19,6 +19,7 @@ stage_released() {
         step "the tests of the release $commit"
         Tests/Checks/Interface/released-tests --skip-build "$commit" || status=$?
     done
+    end_step
     return "$status"
 }
 
@@ -74,9 +75,9 @@ stage_address-sanitizer() {
     ./zk-config/setup --interop
     local tests
     tests="^ZooKeeperTests\.|$(suites_in Client)|$(suites_in Smoke)|/ClientProxy/"
-    run_tests with_default_traits Tests/Checks/sanitize address --filter "$tests" --filter "$(suites_in Security)"
+    run_tests Tests/Checks/sanitize address --filter "$tests" --filter "$(suites_in Security)"
     step "the same with the multi-threaded C client, which has no TLS or SASL"
-    run_tests with_default_traits ZOOKEEPER_C_CLIENT=libzookeeper_mt.so.2 Tests/Checks/sanitize address --filter "$tests"
+    ZOOKEEPER_C_CLIENT=libzookeeper_mt.so.2 run_tests Tests/Checks/sanitize address --filter "$tests"
 }
 
 # Prints the commit of the working tree, with a mark if the tree differs from it.
