@@ -6,7 +6,7 @@
 # The first five share the debug build, which `extended` replaces at its end.
 candidate_steps=(
     released:150 snapshots:60 fuzz:60 soak:80 extended:180 new-package:40 deb:40 simulation:100
-    thread-sanitizer:100 address-sanitizer:100
+    thread-sanitizer:160 address-sanitizer:100
 )
 
 as_a_user() { with_default_traits env -u ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS "$@"; }
@@ -65,9 +65,11 @@ stage_simulation() {
 stage_thread-sanitizer() {
     step "the unit and smoke tests under the thread sanitizer"
     ./zk-config/setup
-    ZOOKEEPER_LOCKS_TESTS=quick run_tests Tests/Checks/sanitize thread
+    # Side by side, the slowed searches would occupy all threads until the other tests' requests time out.
+    local serial=(env ZOOKEEPER_LOCKS_TESTS=quick Tests/Checks/sanitize thread --no-parallel)
+    run_tests "${serial[@]}"
     step "the same over SwiftNIO, without the recipes' in-memory tests"
-    ZOOKEEPER_LOCKS_TESTS=quick ZOOKEEPER_TRANSPORT=nio run_tests Tests/Checks/sanitize thread --skip '^ZooKeeperLocksTests\.'
+    ZOOKEEPER_TRANSPORT=nio run_tests "${serial[@]}" --skip '^ZooKeeperLocksTests\.'
 }
 
 stage_address-sanitizer() {
