@@ -24,6 +24,8 @@ struct MemoryState {
     /// this process falls behind.
     mutating func advance(until elapsed: Int64) {
         let end = startTime + elapsed
+        // One container check replaces all that are overdue. Otherwise, a slow process with a short interval never catches up.
+        model.withLeadership(of: MemberID(0)) { $0.nextContainerCheck = max($0.nextContainerCheck, end) }
         while model.nextDue <= end {
             for connection in clientNumbers.keys { model.send(.ping, on: connection) }
             deliverAll()
