@@ -104,7 +104,7 @@ struct CClientTransportTests {
         try await connect { silent in [silent.connectString, server.connectString] }
     }
 
-    @Test func unresponsiveServerIsDroppedWhenHostsChange() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func unresponsiveServerIsDroppedWhenHostsChange() async throws {
         let server = try await SharedServer.server.value
         try await connect { silent in
             [silent.connectString]

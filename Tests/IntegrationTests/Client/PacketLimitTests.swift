@@ -26,7 +26,9 @@ import ZooKeeperTestKit
             #expect(names.reduce(0) { $0 + 4 + $1.utf8.count } > 1 << 20)
             let attempt = try await lock.tryAcquire()
             #expect(attempt == nil)
-            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: .seconds(15)) }
+            // The listing must be evaluated before the timeout.
+            let timeout = Duration.seconds(Sanitizer.isOn ? 60 : 15)
+            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: timeout) }
             let head = Holder(
                 node: try lock.path.appending("_c_01234567-0123-0123-0123-0123456789ab-lock-0000000000"), owner: nil)
             #expect(error == .timedOut(lock.path, ahead: 20_000, holder: head), .timing)

@@ -57,7 +57,9 @@ import _ZooKeeperMutex
 
     /// Otherwise, no heartbeat would renew the lease for a while, and the client would lose a lock whose znode it
     /// cannot read.
-    @Test func heartbeatThatRacesWithReleaseIsRetried() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func heartbeatThatRacesWithReleaseIsRetried()
+        async throws
+    {
         let (transport, timeout) = (RecordingTransport(), Duration.seconds(4))
         let session = try Session(over: transport, timeout: timeout, logger: Logger(label: "test")) { _, _ in }
         session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
@@ -81,9 +83,9 @@ import _ZooKeeperMutex
         let late = try await firstHeartbeat(of: "/b/released")
         session.stopMonitoring(other)
         error.code = .noNode
-        #expect(heartbeats(of: "/a").count == 1)
+        #expect(heartbeats(of: "/a").count == 1, .timing)
         session.complete(late, .failure(error))
-        #expect(heartbeats(of: "/a").count == 2)
+        #expect(heartbeats(of: "/a").count == 2, .timing)
         session.end(.closed)
     }
 }
