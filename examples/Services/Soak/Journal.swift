@@ -25,10 +25,13 @@ struct Journal: Sendable {
     /// Records a pause of this process that has just ended.
     func write(pause: Duration) { write("- paused \(pause.nanoseconds)") }
 
+    /// Records that the tasks of this process are about to hang for this long.
+    func write(hang: Duration) { write("- hangs \(hang.nanoseconds)") }
+
     /// Records that a thread of the client has just been running or waiting for a CPU for this long.
     func write(saturation: Duration) { write("- saturated \(saturation.nanoseconds)") }
 
-    /// Records how long a thread waited for a CPU between the end of a pause and the cancellation of a contender.
+    /// Records how long a thread waited for a CPU between the end of a pause and the stop of a holder.
     func write(wait: Duration, of contender: String) { write("- waited \(wait.nanoseconds) \(contender)") }
 
     /// Records that the worker has started to shut down.
@@ -50,6 +53,7 @@ struct JournalLine {
     enum Content {
         case happened(path: String, LockHistory.Kind)
         case paused(Duration)
+        case hangs(Duration)
         case saturated(Duration)
         case waited(Duration, contender: String)
         case shutdown(Shutdown.Kind)
@@ -75,6 +79,7 @@ struct JournalLine {
             guard let length = Int64(fields[3]).map(Duration.nanoseconds) else { return nil }
             switch (fields[2], fields.count) {
             case ("paused", 4): content = .paused(length)
+            case ("hangs", 4): content = .hangs(length)
             case ("saturated", 4): content = .saturated(length)
             case ("waited", 5): content = .waited(length, contender: String(fields[4]))
             default: return nil

@@ -297,6 +297,8 @@ struct Work: Service {
             pauses.recordSchedulingDelay(of: contender.name)
         }
         record(.bodyEnded(contender))
+        // After a pause, a body can end before the other holders' cancellations have reached it.
+        if !Task.isCancelled { pauses.recordSchedulingDelay(of: contender.name) }
     }
 
     private func newContender(permits: Int = 1) -> Contender {

@@ -37,6 +37,8 @@ struct Worker: Sendable {
 
     private let work: Work
 
+    var journal: Journal { work.journal }
+
     init(_ assignment: WorkerAssignment, client: ZooKeeperClient) throws {
         let journal = try Journal(
             file: "\(assignment.directory)/\(assignment.number)-\(getpid()).journal", start: assignment.start)

@@ -15,7 +15,6 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
 
     func run() async throws {
         exitWithParent()
-        Hang(of: assignment.number, in: assignment.directory).serve()
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
         let (requests, continuation) = AsyncStream.makeStream(of: Shutdown.Kind.self)
         let firstSignal = Task {
@@ -25,6 +24,7 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
             }
         }
         let worker = try Worker(assignment, client: try ZooKeeperClient(clientConfiguration()))
+        Hang(of: assignment.number, in: assignment.directory).serve(recordingIn: worker.journal)
         guard try await worker.run(until: requests) == .finished else { return }
         // The locks are free, and the session has ended.
         try sendToParent(assignment.number)

@@ -79,4 +79,40 @@ import ZooKeeperFaultKit
         #expect(result.rules == [.heldAfterDeletion])
         #expect(result.lost == [b])
     }
+
+    /// The holder is granted the lock at second 10, and the servers delete the znode ahead of it at second 11.
+    @Test(arguments: [
+        (holder: "1-1-2", hangStart: 5, rejoins: true, isExcused: true),
+        (holder: "2-2-2", hangStart: 5, rejoins: true, isExcused: false),
+        (holder: "1-1-2", hangStart: 5, rejoins: false, isExcused: false),
+        (holder: "1-1-2", hangStart: 0, rejoins: true, isExcused: false),
+        (holder: "1-1-2", hangStart: 11, rejoins: true, isExcused: false),
+    ])
+    func onlyAReturnedGrantPassesToTheSameClientEarly(
+        holder: String, hangStart: Int, rejoins: Bool, isExcused: Bool
+    ) throws {
+        let directory = FileManager.default.temporaryDirectory.appending(path: "soak-\(UUID())").path
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let (start, wall) = (ContinuousClock.now, Int64(Date().timeIntervalSince1970 * 1000))
+        var clock = WallClock()
+        while clock.instant(of: wall) == nil { clock.read() }
+        let journal = """
+            \(hangStart)000000000 - hangs 3000000000
+            4000000000 /a entered 1-1-1 1 /a/n0 5
+            10000000000 /a entered \(holder) 1 /a/n1 6
+            10000000000 /a granted \(holder) 1 6 30000000000
+            12000000000 /a ended \(holder) 1
+            \(rejoins ? "13000000000 /a entered 1-1-1 1 /a/n2 12" : "")
+            14000000000 /a gaveUp 1-1-1 1
+            """
+        try journal.write(toFile: "\(directory)/1-1.journal", atomically: true, encoding: .utf8)
+
+        var checker = RunChecker(start: start)
+        try checker.read(directory, kills: [:])
+        let deletion = TransactionLog.Transaction(zxid: 11, time: wall + 11_000, deleted: ["/a/n0"], isCommitted: true)
+        _ = checker.add(TransactionLog([deletion]), clock, [:])
+        let violation = try #require(checker.verdict(on: "/a")?.violations.first { $0.rule == .fifo })
+        #expect(checker.isExcused(violation, on: "/a") == isExcused)
+    }
 }
