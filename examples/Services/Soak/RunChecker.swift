@@ -243,13 +243,18 @@ struct RunChecker {
     /// Returns the number of holders that were notified to stop, and the margins of those whose sessions expired.
     /// Holders whose process was paused at the time are excluded.
     func stops(in verdict: HistoryVerdict, on path: String) -> (count: Int, margins: [Duration]) {
-        let stopped = verdict.margins.filter { margin in
-            guard let stop = end(of: margin.contender, on: path) else { return false }
-            return pauses(of: margin.contender, during: (stop - .seconds(1))..<stop) == .zero
+        let stopped: [(contender: LockHistory.Contender, margin: Duration)] = verdict.margins.compactMap { margin in
+            let contender = margin.contender
+            guard let stop = end(of: contender, on: path),
+                pauses(of: contender, during: (stop - .seconds(1))..<stop) == .zero,
+                let bodyEnd = histories[path]?.events.first(where: { $0.kind == .bodyEnded(contender) })
+            else { return nil }
+            // Count from the cancellation, because a hang or the database can block a cancelled body for seconds.
+            return (contender, margin.duration + (bodyEnd.instant - stop))
         }
         // The remaining holders released their locks themselves, through another server.
         let late = stopped.filter { nodes[$0.contender].map { expired.contains($0) } ?? false }
-        return (stopped.count, late.map(\.duration))
+        return (stopped.count, late.map(\.margin))
     }
 
     private func end(of contender: LockHistory.Contender, on path: String) -> ContinuousClock.Instant? {

@@ -80,6 +80,35 @@ import ZooKeeperFaultKit
         #expect(result.lost == [b])
     }
 
+    @Test func marginCountsFromTheCancellationOfABlockedBody() throws {
+        let journal = """
+            1000000000 /a entered 1-1-1 1 /a/n0 5
+            1000000000 /a granted 1-1-1 1 5 4000000000
+            3000000000 /a cancelled 1-1-1 1
+            9000000000 /a ended 1-1-1 1
+            """
+        let checker = try checker(journal: journal, deletionAt: 6, endsSession: true)
+        let margin = try #require(checker.stops(in: try #require(checker.verdict(on: "/a")), on: "/a").margins.first)
+        #expect(margin > .seconds(2))
+    }
+
+    /// Reads one worker's journal, and a log that deletes `/a/n0` at the given second.
+    private func checker(journal: String, deletionAt second: Int64, endsSession: Bool = false) throws -> RunChecker {
+        let directory = FileManager.default.temporaryDirectory.appending(path: "soak-\(UUID())").path
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let (start, wall) = (ContinuousClock.now, Int64(Date().timeIntervalSince1970 * 1000))
+        var clock = WallClock()
+        while clock.instant(of: wall) == nil { clock.read() }
+        try journal.write(toFile: "\(directory)/1-1.journal", atomically: true, encoding: .utf8)
+        var checker = RunChecker(start: start)
+        try checker.read(directory, kills: [:])
+        let deletion = TransactionLog.Transaction(
+            zxid: second, time: wall + 1000 * second, deleted: ["/a/n0"], endsSession: endsSession, isCommitted: true)
+        _ = checker.add(TransactionLog([deletion]), clock, [:])
+        return checker
+    }
+
     /// The holder is granted the lock at second 10, and the servers delete the znode ahead of it at second 11.
     @Test(arguments: [
         (holder: "1-1-2", hangStart: 5, rejoins: true, isExcused: true),
@@ -91,12 +120,6 @@ import ZooKeeperFaultKit
     func onlyAReturnedGrantPassesToTheSameClientEarly(
         holder: String, hangStart: Int, rejoins: Bool, isExcused: Bool
     ) throws {
-        let directory = FileManager.default.temporaryDirectory.appending(path: "soak-\(UUID())").path
-        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: directory) }
-        let (start, wall) = (ContinuousClock.now, Int64(Date().timeIntervalSince1970 * 1000))
-        var clock = WallClock()
-        while clock.instant(of: wall) == nil { clock.read() }
         let journal = """
             \(hangStart)000000000 - hangs 3000000000
             4000000000 /a entered 1-1-1 1 /a/n0 5
@@ -106,12 +129,7 @@ import ZooKeeperFaultKit
             \(rejoins ? "13000000000 /a entered 1-1-1 1 /a/n2 12" : "")
             14000000000 /a gaveUp 1-1-1 1
             """
-        try journal.write(toFile: "\(directory)/1-1.journal", atomically: true, encoding: .utf8)
-
-        var checker = RunChecker(start: start)
-        try checker.read(directory, kills: [:])
-        let deletion = TransactionLog.Transaction(zxid: 11, time: wall + 11_000, deleted: ["/a/n0"], isCommitted: true)
-        _ = checker.add(TransactionLog([deletion]), clock, [:])
+        let checker = try checker(journal: journal, deletionAt: 11)
         let violation = try #require(checker.verdict(on: "/a")?.violations.first { $0.rule == .fifo })
         #expect(checker.isExcused(violation, on: "/a") == isExcused)
     }
