@@ -32,16 +32,19 @@ import ZooKeeperTestKit
             try await FakePeer.with(.handshake("accepts a session", timeout: 400_000)) { peer in
                 let alone = try await ProcessLimitTests.connectedSession(to: peer.connectString)
                 #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [0])
-                alone.keeper.currentSession?.transport.network?.refreshTargets(
-                    [ServerTarget("127.0.0.2:1")], pendingNames: [])
-                // The transport sets the option on its event loop.
-                try await waitUntil { ProcessLimitTests.userTimeouts(toPort: peer.port) != [0] }
-                #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000])
-                let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
-                try await waitUntil { !ProcessLimitTests.userTimeouts(toPort: peer.port).contains(0) }
-                #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000, 50_000])
+                try await waitUntil {
+                    // The thread that opened the session may still replace this address with the configured one.
+                    alone.keeper.currentSession?.transport.network?.refreshTargets(
+                        [ServerTarget("127.0.0.2:1")], pendingNames: [])
+                    return ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000]
+                }
                 async let closing: Void = alone.close()
-                await other.close()
+                try await FakePeer.with(peer.behaviour) { peer in
+                    let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
+                    // The transport sets the option on its event loop.
+                    try await waitUntil { ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000] }
+                    await other.close()
+                }
                 await closing
             }
         }
