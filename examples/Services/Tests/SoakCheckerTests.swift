@@ -88,7 +88,8 @@ import ZooKeeperFaultKit
             9000000000 /a ended 1-1-1 1
             """
         let checker = try checker(journal: journal, deletionAt: 6, endsSession: true)
-        let margin = try #require(checker.stops(in: try #require(checker.verdict(on: "/a")), on: "/a").margins.first)
+        let verdict = try #require(checker.verdict(on: "/a"))
+        let margin = try #require(checker.stops(in: verdict, on: "/a").margins.first)
         #expect(margin > .seconds(2))
     }
 
