@@ -1,7 +1,8 @@
 import TestSupport
 import Testing
 import ZooKeeper
-import ZooKeeperTestKit
+
+@testable import ZooKeeperTestKit
 
 /// Tests `MemoryEnsemble` through a client, with and without injected faults.
 @Suite(.lightweight) struct MemoryClientTests {
@@ -81,6 +82,22 @@ import ZooKeeperTestKit
             #expect(client.sessionID != before)
         }
         await other.close()
+    }
+
+    /// Firing each overdue timer would take days.
+    @Test func ensembleThatFellBehindCatchesUpAndExpiresOnlyDisconnectedSessions() async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
+            let (kept, gone, other) = (try NodePath("/kept"), try NodePath("/gone"), try await ensemble.connect())
+            try await client.create(kept, mode: .ephemeral)
+            try await other.create(gone, mode: .ephemeral)
+            try await ensemble.disconnect(other)
+            await ensemble.runtime.value { $0.advance(until: 1 << 40) }
+            #expect(try await client.exists(kept) != nil)
+            #expect(try await client.exists(gone) == nil)
+            try await ensemble.reconnect(other)
+            await other.close()
+        }
     }
 
     @Test func sessionSurvivesBriefDisconnectAndReceivesMissedEvents() async throws {

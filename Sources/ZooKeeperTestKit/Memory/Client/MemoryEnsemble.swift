@@ -47,7 +47,7 @@ import Darwin
 /// All methods may be called from any task. The ensemble stays alive as long as there is a reference to it or to one of
 /// its clients.
 public final class MemoryEnsemble: Sendable {
-    private let runtime: MemoryRuntime
+    let runtime: MemoryRuntime
 
     /// Creates an ensemble.
     ///

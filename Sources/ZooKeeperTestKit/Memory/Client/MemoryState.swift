@@ -20,19 +20,20 @@ struct MemoryState {
     /// When the next step of the model is due, in milliseconds since the start.
     var nextDue: Int64 { model.nextDue - startTime }
 
-    /// Advances the clock. Connected clients keep sending pings during the interval, so their sessions survive even if
+    /// Advances the clock. Connected clients count as having sent pings during the interval, so their sessions survive even if
     /// this process falls behind.
     mutating func advance(until elapsed: Int64) {
         let end = startTime + elapsed
-        // One container check replaces all that are overdue. Otherwise, a slow process with a short interval never catches up.
-        model.withLeadership(of: MemberID(0)) { $0.nextContainerCheck = max($0.nextContainerCheck, end) }
-        while model.nextDue <= end {
-            for connection in clientNumbers.keys { model.send(.ping, on: connection) }
-            deliverAll()
-            model.advance(to: model.nextDue)
-            deliverAll()
+        guard model.nextDue <= end else { return model.advance(to: end) }
+        let sessions = clientNumbers.values.compactMap { clients[$0]?.sessionID }
+        model.withLeadership(of: MemberID(0)) { leadership in
+            for session in sessions { leadership.sessions.touch(session, at: end) }
+            // An overdue timer fires only once. Otherwise, a slow process with short intervals never catches up.
+            leadership.nextPing = max(leadership.nextPing, end)
+            leadership.nextContainerCheck = max(leadership.nextContainerCheck, end)
         }
         model.advance(to: end)
+        deliverAll()
     }
 
     /// Shifts the wall clock used to timestamp writes. Timers and session expiry are not affected.
