@@ -42,14 +42,18 @@ import _ZooKeeperMutex
 
         func leave(_ side: Side, _ count: Int) { state.withLock { $0.held[side, default: 0] -= count } }
 
+        /// Whether the test is waiting for a combination of holders.
+        var isWaiting: Bool { state.withLock { $0.awaited }.contains { $0.promise.current == nil } }
+
         /// Waits until at least `count` permits have been held simultaneously by exactly the versions in `sides`.
-        func wait(until sides: Set<Side>, hold count: Int) async {
+        func wait(until sides: Set<Side>, hold count: Int) async throws {
             let promise = Promise<Void>()
             let isReached = state.withLock { state in
                 state.awaited.append((sides, count, promise))
                 return state.peak[sides] ?? 0 >= count
             }
-            if !isReached { await promise.value() }
+            if isReached { promise.resolve(()) }
+            if await promise.valueUnlessCancelled() == nil { throw CancellationError() }
         }
     }
 
@@ -63,8 +67,10 @@ import _ZooKeeperMutex
             let count = round % 4 == 0 ? 2 : 1
             try await semaphore.withPermits(count) { _ in
                 checker.enter(side, count)
+                defer { checker.leave(side, count) }
                 for _ in 0..<round % 5 { await Task.yield() }
-                checker.leave(side, count)
+                // Holds overlap only if they outlast a handover, however slow that is.
+                if checker.isWaiting { try await Task.sleep(for: .milliseconds(round)) }
             }
         }
     }
@@ -85,6 +91,7 @@ import _ZooKeeperMutex
                         }
                     }
                 }
+                defer { for worker in oldWorkers { worker.cancel() } }
                 for _ in 0..<new + 1 {
                     group.addTask {
                         try await ensemble.with { client in
@@ -94,7 +101,7 @@ import _ZooKeeperMutex
                     }
                 }
                 try await ensemble.with { client in
-                    await checker.wait(until: [.old, .new], hold: min(old, new))
+                    try await checker.wait(until: [.old, .new], hold: min(old, new))
                     try await client.changePermits(of: path, to: new)
                     // Exactly the new number of permits is now available.
                     let semaphore = try client.semaphore(path, permits: new)
@@ -111,7 +118,7 @@ import _ZooKeeperMutex
                     }
                     // Clients that are still configured with `replacing:` also use the new count.
                     try await client.semaphore(path, permits: new, replacing: old).withPermits(new) { _ in }
-                    await checker.wait(until: [.new], hold: 1)
+                    try await checker.wait(until: [.new], hold: 1)
                     stopSignal.add()
                 }
                 try await group.waitForAll()
