@@ -7,9 +7,7 @@ import ZooKeeperTestKit
 /// Workloads near the 1 MiB packet limit. Each test starts its own server, because the load would disturb other tests.
 @Suite(.startsServers, .serialized) struct PacketLimitTests {
     /// The server's 1 MiB limit applies only to requests. The C client accepts larger responses.
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func lockHandlesChildListLargerThanPacketLimit()
-        async throws
-    {
+    @Test func lockHandlesChildListLargerThanPacketLimit() async throws {
         try await TestServer.withLongSessions { _, configuration in
             let client = try await ZooKeeperClient.connect(configuration)
             let lock = try client.lock("/lock")
@@ -26,12 +24,13 @@ import ZooKeeperTestKit
             #expect(names.reduce(0) { $0 + 4 + $1.utf8.count } > 1 << 20)
             let attempt = try await lock.tryAcquire()
             #expect(attempt == nil)
-            // The listing must be evaluated before the timeout.
-            let timeout = Duration.seconds(Sanitizer.isOn ? 60 : 15)
-            let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: timeout) }
-            let head = Holder(
-                node: try lock.path.appending("_c_01234567-0123-0123-0123-0123456789ab-lock-0000000000"), owner: nil)
-            #expect(error == .timedOut(lock.path, ahead: 20_000, holder: head), .timing)
+            let positions = Recorder<QueuePosition>()
+            let waiter = Task { try await lock.acquire(onPosition: { positions.append($0) }).release() }
+            try await waitUntil { !positions.all.isEmpty }
+            #expect(positions.all.first?.ahead == 20_000)
+            #expect(positions.all.first?.predecessor?.string == "\(prefix)0000019999")
+            waiter.cancel()
+            await #expect(throws: LockError.cancelled(lock.path)) { try await waiter.value }
             try await waitUntil { try await client.exists(lock.path)?.numChildren == 20_000 }
             #expect(client.sessionID == session)
             await client.close()
