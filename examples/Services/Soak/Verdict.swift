@@ -26,7 +26,7 @@ struct Verdict: Report.Event {
     var stoppedHolders = 0
     /// How many of the stopped holders had their session expire before they could release the lock.
     var expiredHolders = 0
-    /// The shortest time between such a holder stopping and the servers deleting its znode, in seconds.
+    /// The shortest time between such a holder's cancellation and the servers deleting its znode, in seconds.
     var smallestMargin: Double?
     /// How many writes the database rejected because of a stale token.
     var refusedWrites = 0
