@@ -66,16 +66,16 @@ extension LockQueue {
         case .timedOut(let ahead):
             throw .timedOut(path, ahead: ahead, holder: Holder(node: lease.node, owner: nil))
         case .admitted:
-            // In the meantime, the holder may have released the lock, or downgraded to a reader.
-            guard outer.lease != nil, outer.claim.covers(policy.claim) || lease.currentLoss() != nil else {
-                outer.leave(policy.claim)
-                return nil
-            }
             do throws(LockError) {
                 try checkNotLost()
             } catch {
                 outer.leave(policy.claim)
                 throw error
+            }
+            // In the meantime, the holder may have released the lock, or downgraded to a reader.
+            guard outer.lease != nil, outer.claim.covers(policy.claim) else {
+                outer.leave(policy.claim)
+                return nil
             }
             let joined = Lease(joining: lease, file: file, line: line)
             return BodyLease(lease: joined, scope: ReentrantScope(joined, of: self, joining: outer))

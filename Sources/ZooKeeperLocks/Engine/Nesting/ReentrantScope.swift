@@ -160,9 +160,18 @@ final class ReentrantScope: Sendable {
         let handler = holder?.onLoss { [self] reason in withdraw(turn) { _ in .lost(reason) } }
         defer { if let handler { holder?.removeLossHandler(handler) } }
         // A released lease is never lost, so nothing else would end the wait if the client closed.
-        let releaseHandler = holder?.onRelease { [self] in withdraw(turn) { _ in .ended } }
+        let releaseHandler = holder?.onRelease { [self] in
+            let ending = ending
+            withdraw(turn) { _ in ending }
+        }
         defer { if let releaseHandler { holder?.removeReleaseHandler(releaseHandler) } }
         return await turn.outcome()
+    }
+
+    /// The result for a waiting scope if this scope or its lease ends now. A loss cancels the body before it notifies the
+    /// waiting scopes, so the body can end first.
+    private var ending: Admission {
+        state.withLock { $0.lease }?.holder.withHoldState { $0.loss }.map(Admission.lost) ?? .ended
     }
 
     private func withdraw(_ turn: PlainWait<Admission>, _ admission: (_ ahead: Int) -> Admission) {
@@ -205,12 +214,13 @@ final class ReentrantScope: Sendable {
     /// Ends this scope. Stops admitting nested scopes and waits for those that are inside, even if the task is
     /// cancelled.
     func end() async {
+        let ending = ending
         let (waiting, inside) = state.withLock { state in
             state.lease = nil
             defer { state.waiting = [] }
             return (state.waiting, state.inside)
         }
-        for entry in waiting { entry.turn.finish(.ended) }
+        for entry in waiting { entry.turn.finish(ending) }
         if inside > 0 { await isDrained.value() }
     }
 }
