@@ -24,7 +24,7 @@ public final class ZooKeeperClient: Sendable {
     let keeper: SessionKeeper
     package let serverClock = ServerClock()
     package let attachments = Attachments()
-    package let bodyCancellations = BodyCancellations()
+    package let bodyCancellations: BodyCancellations
     /// Resolves when a shutdown begins.
     package let shutdownBegan = Promise<Void>()
     /// Resolves when a service group shuts the client down gracefully.
@@ -39,6 +39,7 @@ public final class ZooKeeperClient: Sendable {
         var scoped = configuration
         scoped.sasl?.scope = SASLScope(logger: configuration.logger)
         keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), environment: environment)
+        bodyCancellations = keeper.bodyCancellations
         scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.directory.hostNames } }
         if !environment.isInMemory { configuration.logSettings() }
         for warning in configuration.unitWarnings { configuration.logger.report(.warning, "\(warning)") }

@@ -22,14 +22,10 @@ package enum DetachedThread {
 
     /// Runs `body` on a new thread. If the process cannot start one, retries every 50 ms until it can.
     ///
-    /// - Parameters:
-    ///   - name: The name that `ps -L` and debuggers show. Linux keeps its first 15 bytes.
-    ///   - timers: The thread that retries, or `nil` for the ordinary timer thread.
-    package static func start(
-        _ name: String, retryingOn timers: TimerThread? = nil, _ body: @escaping @Sendable () -> Void
-    ) {
+    /// - Parameter name: The name that `ps -L` and debuggers show. Linux keeps its first 15 bytes.
+    package static func start(_ name: String, _ body: @escaping @Sendable () -> Void) {
         guard !startNow(name, body) else { return }
-        (timers ?? .shared).schedule(at: .now + .milliseconds(50)) { start(name, retryingOn: timers, body) }
+        TimerThread.shared.schedule(at: .now + .milliseconds(50)) { start(name, body) }
     }
 
     /// Runs `body` on a new thread or, if the process cannot start one, on the cooperative pool.

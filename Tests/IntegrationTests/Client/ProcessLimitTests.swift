@@ -1,4 +1,3 @@
-import FoundationEssentials
 import Glibc
 import TestSupport
 import Testing
@@ -106,14 +105,8 @@ import ZooKeeperTestKit
             let configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1")
             let client = try ZooKeeperClient(configuration)
             let session = try await client.keeper.session("test", until: .now + .seconds(60))
-            await ProcessLimitTests.fillCooperativePool()
-            // No thread can get a stack of this size. Unlike `RLIMIT_NPROC`, this also affects root.
-            typealias SetDefault = @convention(c) (UnsafePointer<pthread_attr_t>) -> Int32
-            let setDefault = unsafeBitCast(try #require(dlsym(nil, "pthread_setattr_default_np")), to: SetDefault.self)
-            var attributes = pthread_attr_t()
-            pthread_attr_init(&attributes)
-            pthread_attr_setstacksize(&attributes, 1 << 60)
-            try #require(setDefault(&attributes) == 0)
+            await ThreadLimit.fillCooperativePool()
+            try ThreadLimit.impose()
 
             let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
             #expect(error?.code == .tooManySessions && error?.detail.contains("ulimit -u") == true, "\(error as Any)")
@@ -146,21 +139,6 @@ import ZooKeeperTestKit
         let (_, link) = session.observe { if case .connected = $0 { isConnected.resolve(()) } }
         if link != .connected { await isConnected.value() }
         return client
-    }
-
-    /// Makes Dispatch start all threads of the cooperative pool. A thread that cannot start another retries indefinitely.
-    private static func fillCooperativePool() async {
-        let (width, running) = (ProcessInfo.processInfo.activeProcessorCount, Counter())
-        let deadline = ContinuousClock.now + .seconds(10)
-        await withDiscardingTaskGroup { group in
-            for _ in 0..<width {
-                group.addTask {
-                    running.add()
-                    // Keep this thread busy until every task has one.
-                    while running.add(0) < width, ContinuousClock.now < deadline { sched_yield() }
-                }
-            }
-        }
     }
 
     /// Returns once the timer threads have opened their file descriptors.

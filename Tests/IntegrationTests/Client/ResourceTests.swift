@@ -71,13 +71,14 @@ struct ResourceTests {
         #expect(grown < 2048, "memory grew by \(grown) KiB")
     }
 
-    /// Expects only the three threads shared by all clients to remain. Polls, because a thread stays listed briefly after
+    /// Expects only the threads shared by all clients to remain. Polls, because a thread stays listed briefly after
     /// it has finished.
     private static func expectOnlySharedThreads() async {
         // Check the snapshot instead of reading again, because the thread that opens a session may start after the
         // client has closed.
         var threads: [String] = []
-        let expected = [SelectedTransport.isNIO ? "zk-nio" : "zk-io", "zk-lease", "zk-timer"].sorted()
+        let eventLoop = SelectedTransport.isNIO ? "zk-nio" : "zk-io"
+        let expected = [eventLoop, "zk-lease", "zk-stop-spare", "zk-stop-spare", "zk-timer"].sorted()
         try? await waitUntil(within: .seconds(60)) {
             threads = OwnProcess.ownThreads
             return threads == expected

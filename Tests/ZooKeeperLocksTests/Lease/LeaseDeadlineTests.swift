@@ -11,14 +11,22 @@ import ZooKeeperTestKit
     final class Holders: Sendable {
         let (started, stopped) = (Recorder<String>(), Recorder<String>())
         let leases = Recorder<Lease>()
+        /// When each cancellation handler began.
+        let stopTimes = Recorder<ContinuousClock.Instant>()
         private let neverOpens = Latch()
+        private let blocksPool: Bool
+
+        /// - Parameter blocksPool: Whether the task with the blocked handler resumes, which blocks its thread too.
+        init(blocksPool: Bool = true) { self.blocksPool = blocksPool }
 
         func work(_ name: String, _ lease: Lease? = nil, blocksHandler: Bool = false) async throws {
             try await withTaskCancellationHandler {
                 if let lease { leases.append(lease) }
                 started.append(name)
+                if blocksHandler, !blocksPool { await Promise<Void>().value() }
                 try await Task.sleep(for: .seconds(600))
             } onCancel: {
+                stopTimes.append(.now)
                 stopped.append(name)
                 if blocksHandler { neverOpens.wait() }
             }
@@ -73,7 +81,10 @@ import ZooKeeperTestKit
                     let lease = try await client.lock("/events").acquire()
                     let events = lease.events
                     self.started.append(name)
-                    for await case .lost in events { self.stopped.append(name) }
+                    for await case .lost in events {
+                        self.stopTimes.append(.now)
+                        self.stopped.append(name)
+                    }
                     await lease.release()
                 },
             ]

@@ -25,6 +25,7 @@ final class SessionKeeper: Sendable {
     }
 
     let metrics = ClientMetrics()
+    let bodyCancellations: BodyCancellations = BodyCancellations()
     let directory: ServerDirectory
     let factory: SessionFactory
     let chroot: ChrootRepair
@@ -155,6 +156,8 @@ final class SessionKeeper: Sendable {
         outages.begin()
         var isTransient = false
         do throws(ZooKeeperError) {
+            // A session may grant locks only if the threads that stop its holders are running.
+            guard TimerThread.startIfPossible(), SpareThreads.startIfPossible() else { throw .threadShortage }
             // Fail before resolving any names, so that a DNS error cannot hide the real cause.
             try factory.checkTransport()
             let (servers, targets) = try directory.resolveForNewSession(isFailureTransient: &isTransient)
@@ -210,6 +213,7 @@ final class SessionKeeper: Sendable {
         switch event {
         case .connected(let epoch):
             if epoch == 1 { checkNegotiatedTimeout(session.timeout) }
+            bodyCancellations.setStopMargin(session.stopMargin)
             post(.connected(session), of: attempt)
             directory.readMembers(in: session)
         case .suspended: post(.disconnected(session, hadResponse: session.hasReceivedResponse), of: attempt)

@@ -5,7 +5,7 @@ import _ZooKeeperMutex
 /// Cancellation handlers run application code, which must not be able to block the event loop or a timer thread. When
 /// a lease ends, all holders of the session are cancelled together, and starting a thread for each would delay the last
 /// ones past the end of the lease. One thread therefore cancels them in turn, and more threads join it only if it falls
-/// behind.
+/// behind; see ``CancellationPace``. If the process cannot start a thread, the ``SpareThreads`` do the work.
 package final class BodyCancellations: Sendable {
     private enum Job {
         case cancel(Task<Void, any Error>)
@@ -14,10 +14,13 @@ package final class BodyCancellations: Sendable {
 
     private struct State {
         var queue: ArraySlice<Job> = []
-        /// The number of jobs that threads have taken from the queue so far.
-        var takenCount = 0
-        var threadCount = 0
-        var isCheckScheduled = false
+        /// When the queue was last empty.
+        var queuedSince: Uptime = .now
+        var pace: CancellationPace = CancellationPace()
+        /// The number of threads that the latest check has requested, and that have not been started yet.
+        var wantedCount: Int = 0
+        var awaitsSpareThread: Bool = false
+        var nextCheck: Uptime?
         /// The number of cancellations that have been announced but not yet delivered.
         var pendingCount = 0
         var delivered: Promise<Void>?
@@ -29,6 +32,8 @@ package final class BodyCancellations: Sendable {
     /// - Parameter checkInterval: How long tasks may stay in the queue before more threads are started. It must
     ///   exceed the scheduler's usual delay on a busy machine, which would look like a blocked handler.
     init(checkInterval: Duration = .milliseconds(10)) { self.checkInterval = checkInterval }
+
+    func setStopMargin(_ margin: Duration) { state.withLock { $0.pace.stopMargin = margin } }
 
     /// Announces one call of ``deliver(to:)``, so that ``waitUntilDelivered()`` waits for it.
     func announce() {
@@ -49,18 +54,13 @@ package final class BodyCancellations: Sendable {
     }
 
     private func enqueue(_ job: Job) {
-        let needsThread = state.withLock { state in
+        state.withLock { state in
+            if state.queue.isEmpty { state.queuedSince = .now }
             state.queue.append(job)
-            guard state.threadCount == 0 else {
-                scheduleCheck(&state)
-                return false
-            }
-            state.threadCount = 1
-            return true
+            // At a lease's deadline, the first check waits until all jobs are queued. A thread that started earlier would
+            // empty the queue and exit, so that nearly every job would need a new one.
+            scheduleCheck(after: state.pace.threadCount == 0 ? .zero : checkInterval, &state)
         }
-        // At a lease's deadline, this waits until all jobs are queued. A thread that started earlier would empty the queue
-        // and exit, so that nearly every job would need a new one.
-        if needsThread { TimerThread.leaseDeadlines.schedule(at: .now) { self.startThread() } }
     }
 
     /// Returns when every announced cancellation has been delivered, or when the calling task is cancelled.
@@ -68,19 +68,18 @@ package final class BodyCancellations: Sendable {
         _ = await state.withLock(\.delivered)?.valueUnlessCancelled()
     }
 
-    private func startThread() {
-        DetachedThread.start("zk-stop", retryingOn: .leaseDeadlines) { [self] in
-            while let job = takeNext() {
-                switch job {
-                case .cancel(let task): task.cancel()
-                case .notify(let notify): notify()
-                }
-                let delivered = state.withLock { state in
-                    state.pendingCount -= 1
-                    return state.pendingCount == 0 ? state.delivered.take() : nil
-                }
-                delivered?.resolve(())
+    private func work() {
+        while let job = takeNext() {
+            switch job {
+            case .cancel(let task): task.cancel()
+            case .notify(let notify): notify()
             }
+            let delivered = state.withLock { state in
+                state.pace.finishedCount += 1
+                state.pendingCount -= 1
+                return state.pendingCount == 0 ? state.delivered.take() : nil
+            }
+            delivered?.resolve(())
         }
     }
 
@@ -90,34 +89,59 @@ package final class BodyCancellations: Sendable {
             guard let job = state.queue.popFirst() else {
                 // A slice retains the elements that were removed from it.
                 state.queue = []
-                state.threadCount -= 1
+                state.pace.threadCount -= 1
                 return nil
             }
-            state.takenCount += 1
             return job
         }
     }
 
-    private func scheduleCheck(_ state: inout State) {
-        guard !state.isCheckScheduled else { return }
-        state.isCheckScheduled = true
-        TimerThread.leaseDeadlines.schedule(at: .now + checkInterval) { [self, taken = state.takenCount] in
-            addThreads(takenBefore: taken)
-        }
+    /// Begins an interval that ends with a check, unless an earlier check is scheduled.
+    private func scheduleCheck(after delay: Duration, _ state: inout State) {
+        let start = Uptime.now
+        let due = start + delay
+        guard state.nextCheck.map({ due < $0 }) ?? true else { return }
+        (state.nextCheck, state.pace.finishedCount) = (due, 0)
+        _ = TimerThread.leaseDeadlines.schedule(atUptime: due) { self.check(intervalFrom: start, to: due) }
     }
 
-    /// Adds one thread if the handlers are slow, or doubles the number of threads if handlers are blocking all of them.
-    private func addThreads(takenBefore: Int) {
-        let count = state.withLock { state in
-            state.isCheckScheduled = false
-            // Threads that each finish many jobs per interval are not blocked. More of them would only compete for
-            // the CPUs, and for any mutex that the handlers share.
-            let taken = state.takenCount - takenBefore
-            let count = min(state.queue.count, taken == 0 ? state.threadCount : taken < 40 * state.threadCount ? 1 : 0)
-            state.threadCount += count
-            if !state.queue.isEmpty { scheduleCheck(&state) }
-            return count
+    private func check(intervalFrom start: Uptime, to due: Uptime) {
+        state.withLock { state in
+            guard state.nextCheck == due else { return }
+            state.nextCheck = nil
+            state.wantedCount = state.pace.threadsToAdd(
+                waitingCount: state.queue.count, interval: .now - start, delay: .now - state.queuedSince)
+            if !state.queue.isEmpty { scheduleCheck(after: checkInterval, &state) }
         }
-        for _ in 0..<count { startThread() }
+        // Starting thousands of threads here would delay the deadlines of other sessions.
+        _ = startWantedThread(startsOthers: true)
+    }
+
+    /// Returns whether a thread was still wanted, and could be started.
+    private func startWantedThread(startsOthers: Bool) -> Bool {
+        let isWanted = state.withLock { state in
+            guard state.wantedCount > 0, !state.queue.isEmpty else { return false }
+            state.wantedCount -= 1
+            state.pace.threadCount += 1
+            return true
+        }
+        guard isWanted else { return false }
+        let isStarted = DetachedThread.startNow("zk-stop") { [self] in
+            while startsOthers, startWantedThread(startsOthers: false) {}
+            work()
+        }
+        if !isStarted { requestSpareThread() }
+        return isStarted
+    }
+
+    /// Replaces a thread that could not be started. The spare threads may be blocked, so only one request waits for them.
+    private func requestSpareThread() {
+        state.withLock { state in
+            guard !exchange(&state.awaitsSpareThread, with: true) else { return state.pace.threadCount -= 1 }
+            SpareThreads.run { [self] in
+                self.state.withLock { $0.awaitsSpareThread = false }
+                work()
+            }
+        }
     }
 }
