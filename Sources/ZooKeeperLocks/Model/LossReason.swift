@@ -4,7 +4,8 @@ public import ZooKeeper
 public enum LossReason: Hashable, Sendable {
     /// The ensemble received nothing from the client for a whole session timeout, and deleted the lock's znode.
     case sessionExpired
-    /// The ensemble did not confirm the session in time. Another client may already hold the lock.
+    /// The lease was not renewed in time, because the process was paused or the servers did not respond. Another client
+    /// may already hold the lock.
     case leaseExpired
     /// The lock's znode was deleted, for example by another client.
     case nodeDeleted

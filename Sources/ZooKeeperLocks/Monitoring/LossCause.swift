@@ -24,7 +24,8 @@ extension LossReason {
     /// A clause that explains the loss in a log message.
     var explanation: String {
         switch self {
-        case .leaseExpired: "the servers did not confirm the lease in time"
+        case .leaseExpired:
+            "the lease was not renewed in time (this process was paused, or the network or the servers were too slow)"
         case .sessionExpired: "the session expired"
         case .nodeDeleted: "another client broke the lock or deleted its znode"
         case .heldTooLong: "the holder exceeded its maximum hold time"

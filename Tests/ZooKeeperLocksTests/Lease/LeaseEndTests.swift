@@ -211,6 +211,7 @@ import Darwin
             }
             await flushLog()
             #expect(!lines.all.contains { $0.contains(LeaseEndTests.overrunMessage) }, "\(lines.all)")
+            #expect(lines.all.contains { $0.contains("lost a lock") && $0.contains("paused") }, "\(lines.all)")
         }
     }
 }
