@@ -20,6 +20,13 @@ package enum DetachedThread {
         }
     }
 
+    /// The CPU time that the calling thread has used.
+    static var cpuTime: Duration {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
+    }
+
     /// Runs `body` on a new thread. If the process cannot start one, retries every 50 ms until it can.
     ///
     /// - Parameter name: The name that `ps -L` and debuggers show. Linux keeps its first 15 bytes.

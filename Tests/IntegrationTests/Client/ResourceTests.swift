@@ -78,7 +78,7 @@ struct ResourceTests {
         // client has closed.
         var threads: [String] = []
         let eventLoop = SelectedTransport.isNIO ? "zk-nio" : "zk-io"
-        let expected = [eventLoop, "zk-lease", "zk-stop-spare", "zk-stop-spare", "zk-timer"].sorted()
+        let expected = ([eventLoop, "zk-lease", "zk-timer"] + Array(repeating: "zk-stop-spare", count: 5)).sorted()
         try? await waitUntil(within: .seconds(60)) {
             threads = OwnProcess.ownThreads
             return threads == expected

@@ -87,7 +87,7 @@ struct SlowCancellationTests {
     @Test func holdersBehindBlockedHandlersAreCancelledOnceThreadsCanStartAgain() async {
         await #expect(processExitsWith: .success) {
             let outage = try await Outage(handlers: (0..<200).map { $0 % 2 == 0 ? Self.blocked : .seconds(1) })
-            try await outage.expectTimelyCancellations(limitingThreadsFor: 2)
+            try await outage.expectTimelyCancellations(limitingThreadsFor: 5)
         }
     }
 }

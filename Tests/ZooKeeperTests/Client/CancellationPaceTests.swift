@@ -11,7 +11,8 @@ import Testing
     /// Returns when the last handler begins, and how many threads were started.
     private func run(_ handlers: [Int], stopMargin: Duration = .milliseconds(600)) -> (end: Int, threadCount: Int) {
         let (interval, threadCost) = (10_000, Int(CancellationPace.threadCost / .microseconds(1)))
-        var pace = CancellationPace(stopMargin: stopMargin)
+        var pace = CancellationPace()
+        pace.stopMargin = stopMargin
         var threads: [(freeAt: Int, hasJob: Bool)] = []
         var (next, end) = (0, 0)
         for now in stride(from: 0, to: 100_000_000, by: interval) where next < handlers.count {
@@ -19,14 +20,15 @@ import Testing
                 waitingCount: handlers.count - next, interval: .microseconds(interval), delay: .microseconds(now))
             // One thread starts the others in turn, and the next check replaces the rest of the request.
             threads += (0..<min(wanted, interval / threadCost)).map { (now + $0 * threadCost, false) }
-            (pace.threadCount, pace.finishedCount) = (threads.count, 0)
+            (pace.threadCount, pace.finished) = (threads.count, (0, .zero))
             for index in threads.indices {
                 while next < handlers.count, case let (time, hasJob) = threads[index], time < now + interval {
-                    if hasJob { pace.finishedCount += 1 }
+                    if hasJob { pace.finished.count += 1 }
                     threads[index] = (time + handlers[next], true)
                     (next, end) = (next + 1, max(end, time))
                 }
             }
+            pace.finished.cpuTime = .microseconds(Self.instant * pace.finished.count)
         }
         return (next == handlers.count ? end : .max, threads.count)
     }
@@ -66,17 +68,32 @@ import Testing
     }
 
     @Test func shorterMarginGetsEarlierCancellationsAndALongerOneNoLaterOnes() {
-        let handlers = Array(repeating: 5_000, count: 100)
+        let handlers = Array(repeating: 5_000, count: 1_000)
+        #expect(run(handlers, stopMargin: .milliseconds(100)).end < run(handlers).end)
         #expect(run(handlers, stopMargin: .milliseconds(100)).end < 100_000)
         #expect(run(handlers, stopMargin: .seconds(30)) == run(handlers))
     }
 
-    @Test(arguments: [Duration.zero, .milliseconds(600)]) func instantHandlersShareOneThread(stopMargin: Duration) {
-        #expect(run(Array(repeating: Self.instant, count: 20_000), stopMargin: stopMargin).threadCount == 1)
+    @Test func instantHandlersShareOneThreadOrTwoIfTheyAreLate() {
+        let handlers = Array(repeating: Self.instant, count: 20_000)
+        #expect(run(handlers).threadCount == 1)
+        #expect(run(handlers, stopMargin: .zero).threadCount == 2)
     }
 
-    @Test func slowHandlersThatEndInTimeShareOneThread() {
-        #expect(run(Array(repeating: 5_000, count: 10)).threadCount == 1)
+    @Test func slowHandlersThatWouldEndInTimeStillLeaveMostOfTheMarginToTheBodies() {
+        let (end, threadCount) = run(Array(repeating: 1_000, count: 120))
+        #expect(end < 60_000 && threadCount < 10)
+    }
+
+    /// Two CPUs finish the same number of these handlers with any number of threads.
+    @Test(arguments: [40, 100, 1_000]) func cpuBoundHandlersGetAtMostOneThreadAtEachCheck(duration: Int) {
+        var pace = CancellationPace()
+        (pace.threadCount, pace.finished) = (2, (20_000 / duration, .milliseconds(20)))
+        for check in 1...60 {
+            pace.threadCount += pace.threadsToAdd(
+                waitingCount: 10_000, interval: .milliseconds(10), delay: .milliseconds(10) * check)
+        }
+        #expect(pace.threadCount <= 62)
     }
 
     @Test func oneBlockedHandlerAddsOneThread() {

@@ -70,12 +70,14 @@ package final class BodyCancellations: Sendable {
 
     private func work() {
         while let job = takeNext() {
+            let start = DetachedThread.cpuTime
             switch job {
             case .cancel(let task): task.cancel()
             case .notify(let notify): notify()
             }
+            let cpuTime = DetachedThread.cpuTime - start
             let delivered = state.withLock { state in
-                state.pace.finishedCount += 1
+                state.pace.finished = (state.pace.finished.count + 1, state.pace.finished.cpuTime + cpuTime)
                 state.pendingCount -= 1
                 return state.pendingCount == 0 ? state.delivered.take() : nil
             }
@@ -101,7 +103,7 @@ package final class BodyCancellations: Sendable {
         let start = Uptime.now
         let due = start + delay
         guard state.nextCheck.map({ due < $0 }) ?? true else { return }
-        (state.nextCheck, state.pace.finishedCount) = (due, 0)
+        (state.nextCheck, state.pace.finished) = (due, (0, .zero))
         _ = TimerThread.leaseDeadlines.schedule(atUptime: due) { self.check(intervalFrom: start, to: due) }
     }
 
@@ -137,7 +139,10 @@ package final class BodyCancellations: Sendable {
     /// Replaces a thread that could not be started. The spare threads may be blocked, so only one request waits for them.
     private func requestSpareThread() {
         state.withLock { state in
-            guard !exchange(&state.awaitsSpareThread, with: true) else { return state.pace.threadCount -= 1 }
+            // If Dispatch cannot start a worker for a cancelled task, it stalls that task for a second. After a brief
+            // shortage, a later cancellation therefore stops the body sooner.
+            let isUrgent = Uptime.now - state.queuedSince >= state.pace.stopMargin / 2
+            guard isUrgent, !exchange(&state.awaitsSpareThread, with: true) else { return state.pace.threadCount -= 1 }
             SpareThreads.run { [self] in
                 self.state.withLock { $0.awaitsSpareThread = false }
                 work()

@@ -7,25 +7,29 @@ struct CancellationPace {
     /// The default stop margin. A longer one gives bodies more time to stop, and must not postpone their cancellation.
     static let longestMargin: Duration = .milliseconds(600)
 
-    var stopMargin: Duration = longestMargin
+    var stopMargin: Duration = longestMargin { didSet { stopMargin = min(stopMargin, Self.longestMargin) } }
     /// The threads that are starting, working or blocked.
     var threadCount: Int = 0
-    /// The jobs that have finished in the current interval.
-    var finishedCount: Int = 0
+    /// The jobs that have finished in the current interval, and the CPU time that they have used.
+    var finished: (count: Int, cpuTime: Duration) = (0, .zero)
 
     /// Doubles the threads unless, at their current rate, they take the last job within a quarter of the stop margin.
     ///
     /// The rest of the margin is for the bodies, and for more threads in case the last handlers are the slow ones.
     ///
     /// - Parameters:
-    ///   - interval: The time in which `finishedCount` jobs have finished.
+    ///   - interval: The length of the current interval.
     ///   - delay: How long the queue has not been empty.
     func threadsToAdd(waitingCount: Int, interval: Duration, delay: Duration) -> Int {
-        guard threadCount > 0, finishedCount > 0 else { return min(waitingCount, max(threadCount, 1)) }
-        // Jobs that take less time than starting a thread are limited by the CPUs. More threads would only compete for
-        // those, and for any mutex that the handlers share.
-        if interval * threadCount < Self.threadCost * finishedCount { return 0 }
-        let timeLeft = min(stopMargin, Self.longestMargin) / 4 - delay
-        return interval * waitingCount > timeLeft * finishedCount ? min(waitingCount, threadCount) : 0
+        guard threadCount > 0, finished.count > 0 else { return min(waitingCount, max(threadCount, 1)) }
+        let jobTime = interval * threadCount / finished.count
+        guard interval * waitingCount > (stopMargin / 4 - delay) * finished.count else {
+            // One more thread for slow handlers costs little, and leaves more of the margin to the bodies.
+            return min(waitingCount, jobTime > Self.threadCost * 5 ? 1 : 0)
+        }
+        // Many threads help only with handlers that wait. They would delay quick or CPU-bound ones, by competing for the
+        // CPUs and for any mutex that the handlers share.
+        if jobTime <= Self.threadCost { return threadCount == 1 ? 1 : 0 }
+        return min(waitingCount, finished.cpuTime < interval / 2 ? threadCount : 1)
     }
 }

@@ -2,10 +2,10 @@ import _ZooKeeperMutex
 
 /// Idle threads that cancel bodies if the process cannot start a thread for that.
 ///
-/// There are two, because Dispatch can block one. A cancellation resumes a task, and the first thread that then fails to
-/// start a worker of the cooperative pool keeps retrying.
+/// A cancellation resumes a task. If Dispatch then fails to start a worker for that task's priority, it blocks the first
+/// such thread until it succeeds. There is therefore one thread for each of the four priorities, and one more.
 enum SpareThreads {
-    private static let count: Int = 2
+    private static let count: Int = 5
     private static let state = PthreadLocked((startedCount: 0, work: [@Sendable () -> Void]()))
     private static let hasWork: Latch = Latch()
 
