@@ -17,10 +17,14 @@ import ZooKeeperTestKit
         case lock, turns, readWrite, semaphore, multiLock, key, keys, stripes, election, job, result, failedResult,
             batch
 
-        /// The manual advises a persistent path for the others, if they are private.
-        var deletesItsPaths: Bool { [.key, .keys, .result, .failedResult].contains(self) }
+        var createsAnchors: Bool { self == .key || self == .keys }
 
         func paths(under root: String) -> [String] { self == .multiLock ? [root + "/a", root + "/b"] : [root + "/a"] }
+
+        /// The paths that the manual advises to create as persistent znodes with the recipe's private ACL.
+        func persistentPaths(under root: String) -> [String] {
+            createsAnchors ? [] : self == .result || self == .failedResult ? [root] : paths(under: root)
+        }
 
         /// Varies how long paths exist and stay deleted, around the time that a snapshot takes to reach them.
         func pause() async throws { try await Task.sleep(for: .milliseconds(Int.random(in: 0..<400))) }
@@ -131,15 +135,11 @@ import ZooKeeperTestKit
         var settings = settings
         settings.credentials = [.digest(user: recipe.rawValue, password: "test")]
         let clients = try await [ZooKeeperClient.connect(settings), ZooKeeperClient.connect(settings)]
-        try await clients[0].create(root)
-        if isPrivate, !recipe.deletesItsPaths {
-            for path in recipe.paths(under: root) {
-                try await clients[0].ensureExists(path, mode: .persistent, acl: acl)
-            }
-        } else if isPrivate, Self.environment["SNAPSHOTS_UNPROTECTED"] != nil {
-            for parent in ["/o", root] {
-                for index in 0..<16 { try await clients[0].ensureExists("\(parent)/%acl-\(index)", mode: .persistent) }
-            }
+        let privatePaths = isPrivate ? recipe.persistentPaths(under: root) : []
+        if !privatePaths.contains(root) { try await clients[0].create(root) }
+        for path in privatePaths { try await clients[0].create(path, acl: acl) }
+        if isPrivate, recipe.createsAnchors, Self.environment["SNAPSHOTS_UNPROTECTED"] != nil {
+            for index in 0..<16 { try await clients[0].create("\(root)/%acl-\(index)") }
         }
         return clients.map { client in
             let task = Task {

@@ -93,7 +93,7 @@ extension MultiLockDriver {
             if let queue = joint.contendedQueue(in: result) { _ = record(.contendedKey, in: queue, entry) }
             if isPinned, !result.wasRejectedTemporarily { unpinPaths() }
             let outcomes = joint.outcomes(of: result).mapError { recordPlaceholderFailure($0) }
-            if configuration.isWithinRecipe, let node = try? outcomes.get().first?.node {
+            if configuration.keyedParent != nil, let node = try? outcomes.get().first?.node {
                 entry.services.aclAnchors.protect(node, of: lockQueue, in: entry.session)
             }
             let firsts = (try? outcomes.get())?.enumerated().map { queue, outcome in

@@ -81,7 +81,7 @@ extension QueueDriver {
     ) {
         if case .success(let outcome) = result, case .created(let own) = outcome.response, let node = outcome.node {
             withCore { $0.driverState.created = (own.name, node) }
-            if lockQueue.configuration.isWithinRecipe {
+            if lockQueue.configuration.keyedParent != nil {
                 entry.services.aclAnchors.protect(node, of: lockQueue, in: entry.session)
             }
         }

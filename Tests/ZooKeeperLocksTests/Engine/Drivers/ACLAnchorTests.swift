@@ -7,18 +7,16 @@ import ZooKeeperTestKit
 
 @Suite(.lightweight) struct ACLAnchorTests {
     enum Recipe: CaseIterable {
-        case key, keys, result
+        case key, keys
 
         /// Uses the recipe below `parent`.
         func use(_ name: String, in parent: String = "/p", acl: [ACL] = [.creator], _ client: ZooKeeperClient)
             async throws
         {
-            var (keyed, once) = (KeyedLock.Options(), RunOnce.Options())
-            (keyed.acl, once.acl) = (acl, acl)
+            let keyed = KeyedLock.Options(acl: acl)
             switch self {
             case .key: try await client.keyedLock(parent, options: keyed).withLock(name) { _ in }
             case .keys: try await client.keyedLock(parent, options: keyed).withLocks([name, name + "'"]) { _ in }
-            case .result: try await client.runOnce("\(parent)/\(name)", options: once).run { _ in }
             }
         }
     }
@@ -28,13 +26,18 @@ import ZooKeeperTestKit
 
     /// Runs `body` in a new session, which then shuts down. Returns the session's requests for ACLs.
     @discardableResult
-    private func session(user: String = "shop", _ body: (ZooKeeperClient) async throws -> Void) async throws -> Int {
+    private func session(
+        user: String = "shop", deniesAnchors: Bool = false, _ body: (ZooKeeperClient) async throws -> Void
+    ) async throws -> Int {
         var configuration = InterceptedEnsemble.patient.logging(to: lines)
         configuration.credentials = [.digest(user: user, password: "test")]
         let reads = Counter()
         try await ensemble.with(configuration) { client, interceptor in
             interceptor.setRule { request in
                 if case .getACL = request { reads.add() }
+                if deniesAnchors, case .create(let path, _, _, _) = request, ChildName.isAnchor(String(path.name)) {
+                    return .reject(.notAuthorized)
+                }
                 return .forward
             }
             try await body(client)
@@ -114,10 +117,9 @@ import ZooKeeperTestKit
     }
 
     @Test func parentThatDeniesTheAnchorStillAllowsTheWorkAndWarnsOnce() async throws {
-        try await session { client in
-            for path in ["/p/a", "/p/b"] { try await client.ensureExists(path, mode: .persistent) }
-            try await client.setACL([.readable], of: "/p")
-            for name in ["a", "b"] { try await Recipe.result.use(name, client) }
+        try await session(deniesAnchors: true) { client in
+            try await client.ensureExists("/p", mode: .persistent)
+            for name in ["a", "b"] { try await Recipe.key.use(name, client) }
         }
         #expect(await warnings().count == 1)
     }
@@ -140,20 +142,31 @@ import ZooKeeperTestKit
         #expect(try await anchors() == ["%acl-0"])
     }
 
-    @Test func resultsUnderChangingParentsShareOneAnchorAtTheTop() async throws {
-        for day in ["/p/monday", "/p/tuesday"] { try await session { try await Recipe.result.use("a", in: day, $0) } }
-        #expect(try await anchors() == ["%acl-0"])
-        #expect(try await anchors(under: NodePath(unchecked: "/p/monday")) == [])
+    @Test func privateResultNeedsNoAnchorAndNoRequestForOne() async throws {
+        let reads = try await session {
+            try await $0.runOnce("/p/monday/a", options: .init(acl: [.creator])).run { _ in }
+        }
+        #expect(reads == 0)
+        #expect(try await anchors() == [])
     }
 
-    @Test func resultIsAnchoredUnderItsParentIfTheTopDeniesThat() async throws {
+    /// Version 0.9.1 created these under the first component of a result's path, or under the result's parent.
+    @Test(arguments: ["shop", "operator"]) func anchorsOfResultsDisturbNoListingSearchOrRemoval(user: String)
+        async throws
+    {
         try await session { client in
-            try await client.ensureExists("/p/team", mode: .persistent)
-            try await client.setACL([.readable], of: "/p")
-            try await Recipe.result.use("a", in: "/p/team", client)
+            try await client.runOnce("/p/monday/a").run { _ in }
+            for parent in ["/p", "/p/monday"] { try await client.create("\(parent)/%acl-0", acl: [.creator]) }
         }
-        #expect(try await anchors(under: NodePath(unchecked: "/p/team")) == ["%acl-0"])
-        #expect(await warnings() == [])
+        try await session(user: user) { client in
+            let search = try await client.searchLocks(under: .root) { _ in }
+            #expect(search.denied == [] && search.locks == [])
+            #expect(try await client.deadlocks(under: .root) == DeadlockReport())
+            #expect(try await client.removeRunOnceResults(under: "/p", olderThan: .zero) == 0)
+            try await waitUntil { try await client.removeRunOnceResults(under: "/p/monday", olderThan: .zero) == 1 }
+        }
+        #expect(try await anchors() == ["%acl-0"])
+        #expect(try await anchors(under: NodePath(unchecked: "/p/monday")) == ["%acl-0"])
     }
 
     /// The manual recommends this against the snapshot replay bug.

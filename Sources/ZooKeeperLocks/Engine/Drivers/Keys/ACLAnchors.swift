@@ -5,7 +5,7 @@ import _ZooKeeperMutex
 /// Keeps a private ACL in use, so that the servers can load their snapshots (ZOOKEEPER-4689).
 ///
 /// A snapshot stores the table of ACLs before the znodes, and an ACL leaves that table with its last znode. If that znode is
-/// recreated during a snapshot, the server cannot load the snapshot. Keyed locks and `RunOnce` recreate their paths
+/// recreated during a snapshot, the server cannot load the snapshot. Keyed locks recreate their paths
 /// constantly, so a session ensures once for each ACL that their parent has it, or else an *anchor*: an empty, persistent
 /// znode. Any znode protects its ACL in the whole tree. Delete this file when those servers are no longer supported.
 final class ACLAnchors: Sendable {
@@ -23,10 +23,8 @@ final class ACLAnchors: Sendable {
     private final class Warning: Sendable { let isLogged: Promise<Void> = Promise() }
 
     private struct Attempt: Sendable {
-        /// The parent of the keys or results.
+        /// The parent of the keys.
         let parent: NodePath
-        /// Where to create the anchor, if possible, instead of under `parent`.
-        var preferredParent: NodePath?
         let acl: [ACL]
         let session: Session
         let deadline: ContinuousClock.Instant
@@ -35,13 +33,10 @@ final class ACLAnchors: Sendable {
 
     private let protected: Locked<Set<Key>> = Locked([])
 
-    /// Protects the ACL of a contender's new znode in the background, unless the session has already done so.
+    /// Protects the ACL of a keyed lock's new contender in the background, unless the session has already done so.
     func protect(_ node: NodePath, of queue: LockQueue, in session: Session) {
         let (acl, client) = (queue.configuration.acl, queue.client)
-        // The lock of a `RunOnce` is a child of its path, which may belong to a single call.
-        guard acl != .sharedOpen, let parent = queue.configuration.keyedParent ?? queue.path.parent?.parent else {
-            return
-        }
+        guard acl != .sharedOpen, let parent = queue.configuration.keyedParent else { return }
         let key = Key(acl: acl, credentialCount: client.credentialCount)
         switch protected.withLock({ $0.count < Self.maximumACLs || $0.contains(key) ? $0.insert(key).inserted : nil }) {
         case false?: return
@@ -50,12 +45,7 @@ final class ACLAnchors: Sendable {
         }
         let (observer, _) = session.observe(delaysShutdown: true) { _ in }
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
-        // The parent of results is often a container for one day or tenant, which an anchor would keep indefinitely.
-        let top = sequence(first: parent, next: \.parent).first { $0.parent == .root }
-        let preferred = queue.configuration.keyedParent == nil && top != parent ? top : nil
-        let attempt = Attempt(
-            parent: parent, preferredParent: preferred, acl: acl, session: session, deadline: deadline
-        ) { [self] failure in
+        let attempt = Attempt(parent: parent, acl: acl, session: session, deadline: deadline) { [self] failure in
             defer { session.removeObserver(observer) }
             guard let failure else { return }
             if case .ended = session.connectionStatus { return }
@@ -80,16 +70,10 @@ final class ACLAnchors: Sendable {
     ///
     /// - Parameter index: The anchor to begin with, or `nil` for the parent.
     private static func find(_ stored: [ACL], at index: Int?, _ attempt: Attempt) {
-        @Sendable func tryParent(after failure: RequestFailure) {
-            var attempt = attempt
-            guard !failure.mayBeRetried, attempt.preferredParent.take() != nil else { return attempt.finish(failure) }
-            find(stored, at: 0, attempt)
-        }
         guard index != maximumCount else {
-            return tryParent(after: RequestFailure(.nodeExists, detail: "all \(maximumCount) anchors have other ACLs"))
+            return attempt.finish(RequestFailure(.nodeExists, detail: "all \(maximumCount) anchors have other ACLs"))
         }
-        let parent = attempt.preferredParent ?? attempt.parent
-        let path = index.map { parent.appending(unchecked: "\(ChildName.anchorPrefix)\($0)") } ?? attempt.parent
+        let path = index.map { attempt.parent.appending(unchecked: "\(ChildName.anchorPrefix)\($0)") } ?? attempt.parent
         let next = index.map { $0 + 1 } ?? 0
         attempt.session.submit(.getACL(path), deadline: attempt.deadline) { result in
             switch result {
@@ -100,11 +84,7 @@ final class ACLAnchors: Sendable {
                 let request = Request.create(path, data: [], mode: .persistent, acl: attempt.acl)
                 attempt.session.submit(request, deadline: attempt.deadline) { result in
                     guard case .failure(let failure) = result else { return attempt.finish(nil) }
-                    if failure.code == .nodeExists {
-                        find(stored, at: index, attempt)
-                    } else {
-                        tryParent(after: failure)
-                    }
+                    if failure.code == .nodeExists { find(stored, at: index, attempt) } else { attempt.finish(failure) }
                 }
             case .failure(let failure): attempt.finish(failure)
             }
