@@ -210,6 +210,26 @@ import _ZooKeeperMutex
         }
     }
 
+    /// Waiters have no other defence against the servers' replay bug.
+    @Test(arguments: [["a"], ["a", "b"]]) func pathOfAKeyIsKeptAfterAWait(keys: [String]) async throws {
+        let ensemble = MemoryEnsemble.allowingLongSessions()
+        try await ensemble.with(InterceptedEnsemble.patient) { client in
+            let other = try await ensemble.connect(InterceptedEnsemble.patient)
+            let held = try await other.keyedLock("/keys").acquire("a")
+            let orders = try client.keyedLock("/keys")
+            async let waiter = keys.count == 1 ? orders.acquire("a") : orders.acquire(keys)
+            try await waitForChildren(of: held.path, client, count: 2)
+            await held.release()
+            let lease = try await waiter
+            await other.shutDown()
+            let start = ContinuousClock.now
+            await lease.release()
+            try await waitUntil { try await client.exists(held.path) == nil }
+            #expect(.now - start >= KeyTable.retention)
+            try await waitForChildren(of: orders.path, client, count: 0)
+        }
+    }
+
     @Test func keyWhosePathAnotherSessionDeletedCountsAsContended() async throws {
         try await MemoryEnsemble().with { client in
             let orders = try client.keyedLock("/orders")

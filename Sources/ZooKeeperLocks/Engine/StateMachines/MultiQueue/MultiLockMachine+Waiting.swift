@@ -10,7 +10,7 @@ extension MultiLockMachine {
     mutating func resetQueues() {
         lastQueueStep = max(lastQueueStep, queues.map(\.step).max() ?? 0)
         (queues, nodeNames, heads) = ([], [], [])
-        (distantQueues, failedQueue, hasWaited, hasLostPosition) = ([], nil, false, false)
+        (distantQueues, failedQueue, hasLostPosition) = ([], nil, false)
         revocation = nil
     }
 
@@ -157,7 +157,7 @@ extension MultiLockMachine {
     }
 
     mutating func sessionEnded(_ code: ZooKeeperError.Code) {
-        isConnected = false
+        (isConnected, hasWaited) = (false, false)
         pendingDeletes = []
         let before = phase
         switch before {
