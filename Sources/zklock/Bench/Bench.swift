@@ -34,6 +34,8 @@ struct Bench: Sendable {
     /// Measures the latency of single writes. Call this first, because it creates the znode that ``capacity(for:)``
     /// uses.
     func writes() async throws -> BenchLatency {
+        // Persistent parents would remain after the cleanup.
+        try await clients[0].ensureExists(path, mode: .container)
         try await clients[0].ensureExists(writePath, mode: .persistent)
         return try await latency(of: .write) { _ = try await clients[0].set(writePath, data: []) }
     }

@@ -1,0 +1,113 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+/// Runs every ``Footprint`` on a tree that an application has prepared, and compares the whole tree before, during and
+/// after the call with the manual's table in `StoredZnodes.md`.
+@Suite(.startsServers) struct FootprintTests {
+    /// What a write to a znode, or to its list of children, changes.
+    struct Versions: Equatable {
+        var czxid: Int64
+        var data: Int32
+        var acl: Int32
+        var children: Int32
+    }
+
+    /// The recipes get a path below `ancestor`, which is missing.
+    static let (ancestor, path) = ("/tenants/acme/jobs", "/tenants/acme/jobs/work")
+    static let prepared = ["/tenants", "/tenants/acme", "/tenants/acme/settings", "/tenants/globex"]
+
+    @Test func eachOutcomeLeavesOnlyTheDocumentedZnodes() async throws {
+        try await check(Footprint.all.flatMap { footprint in footprint.outcomes.map { (footprint, [$0]) } })
+    }
+
+    @Test func twentySessionsLeaveNoMoreThanOne() async throws {
+        try await check(
+            Footprint.all.map { footprint in
+                (footprint, (0..<20).map { footprint.outcomes[$0 % footprint.outcomes.count] })
+            })
+    }
+
+    /// Gives each case its own chroot, with an open and a private ACL.
+    private func check(_ cases: [(footprint: Footprint, sessions: [Footprint.Outcome])]) async throws {
+        var settings = TestServer.Configuration()
+        settings.containerCheckInterval = .milliseconds(50)
+        settings.jvmOptions = ["-Dznode.container.maxPerMinute=1000000"]
+        settings.additionalSettings["maxSessionTimeout"] = "600000"
+        try await TestServer.with(settings) { server in
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for (index, (footprint, sessions)) in cases.enumerated() {
+                    if index >= 4 { try await group.next() }
+                    group.addTask {
+                        for isPrivate in [false, true] {
+                            try await check(footprint, sessions, isPrivate, under: "/\(index)-\(isPrivate)", server)
+                        }
+                    }
+                }
+                try await group.waitForAll()
+            }
+        }
+    }
+
+    private func check(
+        _ footprint: Footprint, _ sessions: [Footprint.Outcome], _ isPrivate: Bool, under root: String,
+        _ server: TestServer
+    ) async throws {
+        let name = "\(footprint.name), \(isPrivate ? "private" : "open"), \(Set(sessions))"
+        try await ZooKeeperClient.with(.quiet(server.connectString)) { _ = try await $0.create(root) }
+        var configuration = ZooKeeperClient.Configuration.quiet(
+            server.connectString + root, sessionTimeout: .seconds(600))
+        configuration.credentials = [.digest(user: "shop", password: "test")]
+        configuration.requestTimeout = .seconds(120)
+        try await ZooKeeperClient.with(configuration) { [configuration] reader in
+            for path in Self.prepared { try await reader.create(path, data: path.hasSuffix("settings") ? [1] : []) }
+            let before = try await tree(reader)
+            @Sendable func expectNoWriteOutside(_ stage: String) async throws {
+                var outside = try await tree(reader).filter { !"\($0.key)/".hasPrefix("\(Self.path)/") }
+                if let ancestor = outside.removeValue(forKey: Self.ancestor) {
+                    #expect(ancestor.data == 0 && ancestor.acl == 0, "\(name), \(stage)")
+                }
+                // Only this znode may get a child. The others' versions also show children that were deleted again.
+                outside["/tenants/acme"]?.children = before["/tenants/acme"]?.children ?? 0
+                let changed = Set(outside.keys).union(before.keys).filter { outside[$0] != before[$0] }
+                #expect(changed == [], "\(name), \(stage)")
+            }
+            for outcome in sessions {
+                let use = Footprint.Use(configuration: configuration, isPrivate: isPrivate, outcome: outcome) {
+                    try await expectNoWriteOutside("during the call")
+                }
+                do { try await footprint.run(use) } catch { Issue.record("\(name): \(error)") }
+            }
+            try await expectNoWriteOutside("after the call")
+
+            try await waitForContainerRemoval(reader)
+            let outcome = try #require(sessions.last)
+            let records = footprint.records(outcome).map { Self.path + $0 }
+            let abandonedKeys = outcome == .loss ? footprint.keys.map { Self.path + $0 } : []
+            let remaining = try await tree(reader).keys.filter { before[$0] == nil && !abandonedKeys.contains($0) }
+                // A reservation has a random name.
+                .map { $0.hasSuffix("-permits-1-0000000000") ? Self.path + "/reserve" : $0 }
+            let expected = Set(records.isEmpty ? [] : [Self.ancestor, Self.path] + records)
+            #expect(remaining.sorted() == expected.sorted(), "\(name)")
+        }
+    }
+
+    /// The server removes one level of containers at each check, so a deeper chain outlasts those of any recipe.
+    private func waitForContainerRemoval(_ client: ZooKeeperClient) async throws {
+        let leaf = "/chain/1/2/3/4/5/leaf"
+        try await client.ensureExists(leaf, mode: .container)
+        try await client.delete(leaf)
+        try await waitUntil(every: .milliseconds(100)) { try await client.exists("/chain") == nil }
+    }
+
+    private func tree(_ client: ZooKeeperClient, at path: String = "/") async throws -> [String: Versions] {
+        guard let stat = try await client.exists(path) else { return [:] }
+        var tree = [path: Versions(czxid: stat.czxid, data: stat.version, acl: stat.aversion, children: stat.cversion)]
+        for name in stat.numChildren > 0 ? try await client.childrenIfExists(path) ?? [] : [] {
+            tree.merge(try await self.tree(client, at: (path == "/" ? "" : path) + "/" + name)) { first, _ in first }
+        }
+        return tree
+    }
+}
