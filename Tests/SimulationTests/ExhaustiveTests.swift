@@ -14,13 +14,6 @@ extension SimulationTests {
             var testDescription: String { title }
         }
 
-        /// Makes a client use the uncontended fast path after a single uncontended acquisition.
-        static let immediateFastPath: UncontendedFastPath.InjectedBugs = {
-            var rules = UncontendedFastPath.InjectedBugs()
-            rules.minimumStreak = 0
-            return rules
-        }()
-
         static let cases: [Case] = [
             Case(
                 title: "2 clients, 1 lost connection",
@@ -87,42 +80,42 @@ extension SimulationTests {
             Case(
                 title: "2 clients, 1 on the fast path, 1 lost connection, 1 removal of the path",
                 bounds: .init(
-                    clients: [0, 1], breaks: 1, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: immediateFastPath,
+                    clients: [0, 1], breaks: 1, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: .init(),
                     startsOnFastPath: true)),
             Case(
                 title: "2 clients, 1 on the fast path, 1 removal of the path",
                 bounds: .init(
-                    clients: [0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: immediateFastPath,
+                    clients: [0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: .init(),
                     startsOnFastPath: true),
                 isSmall: true),
             Case(
                 title: "2 contenders of one session on the fast path, and 1 of another; 1 removal of the path",
                 bounds: .init(
                     clients: [0, 0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2,
-                    fastPath: immediateFastPath, startsOnFastPath: true)
+                    fastPath: .init(), startsOnFastPath: true)
             ),
             Case(
                 title:
                     "2 contenders of one session on the fast path; 1 lost connection, 1 gives up",
                 bounds: .init(
-                    clients: [0, 0], breaks: 1, cancellations: 1, pathRemovals: 1, lag: 2, fastPath: immediateFastPath,
+                    clients: [0, 0], breaks: 1, cancellations: 1, pathRemovals: 1, lag: 2, fastPath: .init(),
                     startsOnFastPath: true)),
             Case(
                 title: "2 clients, 1 on the fast path, 1 node deleted externally, 1 removal of the path",
                 bounds: .init(
                     clients: [0, 1], breaks: 0, cancellations: 1, deletions: 1, pathRemovals: 1, lag: 2,
-                    fastPath: immediateFastPath,
+                    fastPath: .init(),
                     startsOnFastPath: true)),
             Case(
                 title: "a writer that downgrades, in a session on the fast path, and a writer",
                 bounds: .init(
                     clients: [0, 0, 1], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .write],
-                    downgrades: 1, fastPath: immediateFastPath, startsOnFastPath: true)),
+                    downgrades: 1, fastPath: .init(), startsOnFastPath: true)),
             Case(
                 title: "2 readers and 1 writer of one session on the fast path",
                 bounds: .init(
                     clients: [0, 0, 0], breaks: 0, cancellations: 0, lag: 2, policies: [.read, .read, .write],
-                    fastPath: immediateFastPath, startsOnFastPath: true)),
+                    fastPath: .init(), startsOnFastPath: true)),
             Case(
                 title: "2 clients with private znodes, 1 lost connection, 1 gives up",
                 bounds: .init(clients: [0, 1], breaks: 1, cancellations: 1, lag: 2, isPrivate: true)),
@@ -223,11 +216,11 @@ extension SimulationTests {
 
         /// Removes one precondition of the uncontended fast path at a time. The search must detect each omission.
         @Test func searchDetectsInjectedFastPathBugs() async {
-            var gaps = Self.immediateFastPath
+            var gaps = UncontendedFastPath.InjectedBugs()
             gaps.ignoresSequenceGaps = true
-            var parents = Self.immediateFastPath
+            var parents = UncontendedFastPath.InjectedBugs()
             parents.trustsRecreatedParent = true
-            var connections = Self.immediateFastPath
+            var connections = UncontendedFastPath.InjectedBugs()
             connections.trustsStaleWatch = true
             var holders = InjectedBugs.none
             holders.assumesEveryHolderIsFirst = true
@@ -247,7 +240,7 @@ extension SimulationTests {
                     holders,
                     SmallWorld.Bounds(
                         clients: [0, 0, 0], breaks: 0, cancellations: 0, lag: 1, policies: [.read, .read, .write],
-                        fastPath: Self.immediateFastPath, startsOnFastPath: true)
+                        fastPath: .init(), startsOnFastPath: true)
                 ),
             ]
             for (title, rules, bounds) in cases { await expectViolation(title, bounds, rules) }

@@ -21,9 +21,6 @@ extension Session {
     /// How long a shutdown waits for contenders that hold nothing and only have to delete their znodes.
     private static let cleanupTimeout = Duration.seconds(1)
 
-    /// Whether a shutdown has reached this session. Only tests use this; recipes query the client instead.
-    var isShuttingDown: Bool { core.withLock { $0.shutdown != nil } }
-
     /// Notifies all observers of a new stage of the shutdown.
     ///
     /// - Returns: A promise that resolves when no observer delays the shutdown any longer, when the session ends, or

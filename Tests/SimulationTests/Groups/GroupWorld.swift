@@ -34,9 +34,7 @@ struct GroupWorld {
         /// The plain paths are never deleted, so their watches stay set.
         var fastPaths = Dictionary(
             uniqueKeysWithValues: GroupWorld.plainPaths.map { path in
-                var settings = UncontendedFastPath.InjectedBugs()
-                settings.minimumStreak = 1
-                var fastPath = UncontendedFastPath(settings)
+                var fastPath = UncontendedFastPath(minimumStreak: 1)
                 if let attempt = fastPath.requestWatchIfNeeded() { fastPath.recordWatchSet(attempt) }
                 return (path, fastPath)
             })

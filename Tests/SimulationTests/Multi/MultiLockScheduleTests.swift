@@ -53,9 +53,7 @@ extension SimulationTests {
                     setting.deletions = random.below(2)
                 }
                 if self == .alone || random.chance(50) && self != .keys {
-                    var rules = UncontendedFastPath.InjectedBugs()
-                    rules.minimumStreak = random.below(2)
-                    setting.fastPath = rules
+                    setting.fastPath = UncontendedFastPath(minimumStreak: random.below(2))
                 }
                 return setting
             }
@@ -192,8 +190,8 @@ extension SimulationTests {
                 (setting.paths, setting.clients, setting.groups, setting.singles) = (2, 2, 3, 0)
                 (setting.rounds, setting.lag, setting.pathRemovals, setting.idlePercent) = (6, 6, 8, 95)
                 var rules = UncontendedFastPath.InjectedBugs()
-                (rules.ignoresSequenceGaps, rules.minimumStreak) = (ignoresGaps, 0)
-                setting.fastPath = rules
+                rules.ignoresSequenceGaps = ignoresGaps
+                setting.fastPath = UncontendedFastPath(rules, minimumStreak: 0)
                 return setting
             }
             let summary = await run(Budget.seeds ?? 1..<1001) { _ in setting(ignoresGaps: true) }

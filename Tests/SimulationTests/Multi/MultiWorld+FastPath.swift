@@ -7,9 +7,7 @@ extension MultiWorld {
     private mutating func change<Value>(_ client: Int, _ path: NodePath, _ body: (inout UncontendedFastPath) -> Value)
         -> Value
     {
-        body(
-            &clients[client].fastPaths[
-                path, default: UncontendedFastPath(setting.fastPath ?? UncontendedFastPath.InjectedBugs())])
+        body(&clients[client].fastPaths[path, default: setting.fastPath ?? UncontendedFastPath()])
     }
 
     /// Returns whether the attempt takes the fast path and skips listing its queues.

@@ -37,8 +37,8 @@ struct MultiWorld {
         var tryLockPercent = 0
         /// Whether contender znodes are readable only by the client that created them.
         var isPrivate = false
-        /// If set, clients skip listing the queues that they know to be uncontended.
-        var fastPath: UncontendedFastPath.InjectedBugs?
+        /// If set, clients skip listing the queues that they know to be uncontended. Each queue starts with this value.
+        var fastPath: UncontendedFastPath?
         /// Injected bugs that break deadlock freedom.
         var injectedBugs = InjectedMultiLockBugs.none
         var takesOneFirst = false

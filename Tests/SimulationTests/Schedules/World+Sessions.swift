@@ -99,9 +99,8 @@ struct Client {
     init(number: Int, _ setting: Setting, rules: SimulationBugs) {
         self.number = number
         acl = number < setting.privateClients ? [.creator] : [.open]
-        var vacancy = rules.fastPath
-        if let threshold = setting.fastPathThreshold { vacancy.minimumStreak = threshold }
-        self.fastPath = UncontendedFastPath(vacancy)
+        fastPath = UncontendedFastPath(
+            rules.fastPath, minimumStreak: setting.fastPathThreshold ?? UncontendedFastPath.defaultMinimumStreak)
         timeout = setting.timeout
         var settings = Session.LeaseSettings()
         if setting.tickIsKnown { settings.clock.tick = .milliseconds(setting.tick) }

@@ -81,7 +81,8 @@ extension SmallWorld {
         let old = clients[number]
         let entries = contenders.map(\.entry)
         catchUp(number)
-        clients[number] = SmallClient(session: old.session + 8, fastPath: fastPathRules.map { UncontendedFastPath($0) })
+        clients[number] = SmallClient(
+            session: old.session + 8, fastPath: fastPathRules.map { UncontendedFastPath($0, minimumStreak: 0) })
         for contender in observers(of: number) where contenders[contender].entry == entries[contender] {
             post(contender, .sessionEnded(.sessionExpired))
         }

@@ -49,8 +49,8 @@ extension SmallWorld {
             hash.add(machine.expectsEmptyQueue)
             if let name = machine.firstNode?.string { add(name, to: &hash) } else { hash.add(1) }
         }
-        hash.add((machine.recording.hasRead ? 2 : 0) + (machine.recording.isExpectedToMatch ? 1 : 0))
-        add(version: machine.recording.version, to: &hash)
+        hash.add((machine.lastHeadState.hasRead ? 2 : 0) + (machine.lastHeadState.isExpectedToMatch ? 1 : 0))
+        add(version: machine.lastHeadState.version, to: &hash)
         if machine.policy.claim != .exclusive {
             hash.add(machine.policy.claim == .read ? 1 : 2)
             hash.add(machine.parentPermits == nil)

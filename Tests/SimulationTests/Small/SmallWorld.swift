@@ -25,7 +25,7 @@ struct SmallWorld {
         var policies: [QueuePolicy] = []
         /// The maximum number of writers that downgrade while holding the lock.
         var downgrades = 0
-        /// If set, clients skip listing the queue when they know it to be uncontended. See `UncontendedFastPath`.
+        /// If set, clients skip listing the queue after one uncontended acquisition. See `UncontendedFastPath`.
         var fastPath: UncontendedFastPath.InjectedBugs?
         /// Whether the first client starts as if it had just released the lock after an uncontended acquisition.
         var startsOnFastPath = false
@@ -93,7 +93,7 @@ struct SmallWorld {
         isSymmetric =
             bounds.pathRemovals == 0 && bounds.isSymmetric && Set(each).count == 1 && Set(bounds.policies).count < 2
         clients = (0..<count).map {
-            SmallClient(session: UInt8($0), fastPath: bounds.fastPath.map { UncontendedFastPath($0) })
+            SmallClient(session: UInt8($0), fastPath: bounds.fastPath.map { UncontendedFastPath($0, minimumStreak: 0) })
         }
         contenders = bounds.clients.enumerated().map { index, client in
             let policy = bounds.policies.isEmpty ? .exclusive : bounds.policies[index]

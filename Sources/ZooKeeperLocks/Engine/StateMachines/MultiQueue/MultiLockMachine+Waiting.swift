@@ -262,7 +262,7 @@ extension MultiLockMachine {
             actions.append(.inQueue(node.queue, .yield(QueueMachine.OwnNode(name: node.name, czxid: czxid))))
         }
         var recording: [Int: Int32] = [:]
-        for queue in queues.indices { if let version = queues[queue].recordingVersion { recording[queue] = version } }
+        for queue in queues.indices { if let version = queues[queue].lastHeadVersion { recording[queue] = version } }
         leave(nodes, recording: recording)
     }
 

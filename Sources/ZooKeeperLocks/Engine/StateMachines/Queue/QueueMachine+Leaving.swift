@@ -40,7 +40,7 @@ extension QueueMachine {
         // it.
         if policy.isExclusive, replacement == nil { actions.append(.yield(own)) }
 
-        leave(own, recordingAt: recordingVersion)
+        leave(own, recordingAt: lastHeadVersion)
     }
 
     mutating func leave(_ own: OwnNode, because reason: ExitReason) {

@@ -12,10 +12,10 @@ import ZooKeeper
 ///
 /// The first listing may already show that the predecessor is the head. If it does not, the contender also watches the
 /// znode ahead of the predecessor, the *second predecessor*. When that znode is deleted, the contender reads the
-/// parent's data, which does not delay any grant. Holders that had to wait record their names there as the *last head*,
-/// in the transaction that deletes their znodes. All contenders up to the last head have left, because none can rejoin at
-/// its old position. If that includes those ahead of the second predecessor, the predecessor is the head. Otherwise the
-/// contender lists the queue again.
+/// parent's data, which does not delay any grant. Some holders record their names there as the *last head*, in the
+/// transaction that deletes their znodes: after short holds, about every second one that had to wait. All contenders up to
+/// the last head have left, because none can rejoin at its old position. If that includes those ahead of the second
+/// predecessor, the predecessor is the head. Otherwise the contender lists the queue again.
 extension QueueMachine {
     struct Wait: Hashable, Sendable {
         var own: OwnNode
@@ -51,7 +51,7 @@ extension QueueMachine {
         watches.keep { needed.contains($0) }
         transition(to: .waiting(wait))
         requestMissingWatches()
-        prepareRecording(for: wait)
+        prepareLastHead(for: wait)
         watchChildrenIfNeeded(wait)
     }
 
@@ -199,7 +199,7 @@ extension QueueMachine {
         var lastHead: ContenderName?
         if case .success(let data) = result {
             parentPermits = .some(data.permits)
-            (recording.version, recording.hasRead) = (version, true)
+            (lastHeadState.version, lastHeadState.hasRead) = (version, true)
             if case .ours(let head, _) = data { lastHead = head }
             recordPredecessorIfOmitted(after: lastHead)
         } else {

@@ -8,9 +8,9 @@ import ZooKeeper
 /// and each of the others watches only its predecessor; see ``decide(_:_:)``. The znode's name contains a UUID, so the
 /// contender can find the znode even if the response to the create request is lost (ZOOKEEPER-1262).
 ///
-/// The machine adds one optimization to the recipe. If a contender knows that its predecessor is the only contender
-/// ahead, and it watches both the predecessor's znode and its own, then it takes the lock without another request when
-/// the predecessor's znode is deleted. See ``Wait``.
+/// The machine grants the lock without a listing in three cases: when a predecessor that it knows to be the head is deleted
+/// (see ``Wait``), when the create response shows that the contender is first, and when a holder in the same session hands
+/// the lock over. `Sources/PROTOCOL.md` argues each of them.
 ///
 /// The driver performs the actions in order and passes their results back as events. The machine ignores events that do
 /// not apply to the current phase, because they are responses to obsolete requests.
@@ -104,7 +104,7 @@ struct QueueMachine: Sendable {
     var parentAttempts = 0
     /// The number of consecutive listings which showed that the requested permits can never be granted.
     var unsatisfiableListings: UInt8 = 0
-    var recording = Recording()
+    var lastHeadState = LastHeadState()
     /// The number of permits stored in the parent. The outer optional is `nil` until the parent has been read, and the
     /// inner one is `nil` if the parent stores no number.
     var parentPermits: Int??
@@ -212,7 +212,7 @@ struct QueueMachine: Sendable {
             reportPositionLost()
         case .enter:
             // The parent may have been recreated with different data in the meantime.
-            recording = Recording()
+            lastHeadState = LastHeadState()
             (parentPermits, parentReadFailure) = (nil, nil)
             (touch, touchScope) = (nil, .own)
             phase = .entering(created: nil, listed: nil)

@@ -24,9 +24,6 @@ struct UncontendedFastPath: Hashable, Sendable {
         var ignoresSequenceGaps = false
         /// Bug: continues to trust a watch that was set on an earlier connection.
         var trustsStaleWatch = false
-        /// The number of consecutive uncontended acquisitions required before the fast path is used. This is not a bug;
-        /// the simulation lowers it to reach the fast path sooner.
-        var minimumStreak = 8
 
         init() {}
     }
@@ -44,7 +41,11 @@ struct UncontendedFastPath: Hashable, Sendable {
         }
     }
 
+    static let defaultMinimumStreak: Int = 8
+
     private let injectedBugs: InjectedBugs
+    /// The number of consecutive uncontended acquisitions required before the fast path is used.
+    private let minimumStreak: Int
     private(set) var watch = Watch.none
     /// The number of watches requested so far.
     private var attempts = 0
@@ -60,9 +61,9 @@ struct UncontendedFastPath: Hashable, Sendable {
     private(set) var requiredStreak: Int
     private(set) var isInUse = false
 
-    init(_ injectedBugs: InjectedBugs = InjectedBugs()) {
+    init(_ injectedBugs: InjectedBugs = InjectedBugs(), minimumStreak: Int = defaultMinimumStreak) {
         self.injectedBugs = injectedBugs
-        requiredStreak = injectedBugs.minimumStreak
+        (self.minimumStreak, requiredStreak) = (minimumStreak, minimumStreak)
     }
 
     var isWatched: Bool { watch != .none }
@@ -91,7 +92,7 @@ struct UncontendedFastPath: Hashable, Sendable {
         if isConsecutive {
             streak = min(streak + 1, 4 * Self.maximumRequiredStreak)
             // The queue has been uncontended for a long time, so lower the threshold again.
-            if streak >= 4 * requiredStreak { requiredStreak = max(requiredStreak / 2, injectedBugs.minimumStreak) }
+            if streak >= 4 * requiredStreak { requiredStreak = max(requiredStreak / 2, minimumStreak) }
         } else {
             // If another contender joined just when the session expected an empty queue, double the threshold.
             if isInUse { requiredStreak = min(requiredStreak * 2, Self.maximumRequiredStreak) }

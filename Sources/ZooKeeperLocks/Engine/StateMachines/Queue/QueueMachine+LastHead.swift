@@ -9,7 +9,7 @@ import ZooKeeper
 ///
 /// If the version is stale nevertheless, the release fails and is repeated without the record.
 extension QueueMachine {
-    struct Recording: Hashable, Sendable {
+    struct LastHeadState: Hashable, Sendable {
         /// The parent's version, if it has been read and its data may be overwritten.
         var version: Int32?
         /// Whether the parent has been read since the predecessor became the head.
@@ -21,11 +21,11 @@ extension QueueMachine {
     }
 
     /// The parent's version on which the release is recorded, or `nil` if it is not recorded.
-    var recordingVersion: Int32? { policy.isExclusive && recording.isExpectedToMatch ? recording.version : nil }
+    var lastHeadVersion: Int32? { policy.isExclusive && lastHeadState.isExpectedToMatch ? lastHeadState.version : nil }
 
-    mutating func prepareRecording(for wait: Wait) {
+    mutating func prepareLastHead(for wait: Wait) {
         guard policy.isExclusive else { return }
-        if !wait.predecessorIsHead { recording = Recording() }
+        if !wait.predecessorIsHead { lastHeadState = LastHeadState() }
         let own = SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0
         let predecessor = wait.predecessor.sequence.rawValue
         func isOddEntry(_ number: Int32) -> Bool { number & Int32(numbersPerEntry) != 0 }
@@ -34,25 +34,25 @@ extension QueueMachine {
         // A path's creator uses up the number 1. Without its successor's record, `holdingSince` would be unknown for the
         // third holder. The record costs that holder a repeated release if its hold is short.
         let followsCreator = own == 2 && predecessor == 0 && !policy.pathIsTemporary
-        recording.isExpectedToMatch = isOddBehindEven || followsCreator
-        recording.predecessor = wait.predecessor.string
-        if wait.predecessorIsHead, !recording.hasRead, isConnected { actions.append(.readParent(step: step)) }
+        lastHeadState.isExpectedToMatch = isOddBehindEven || followsCreator
+        lastHeadState.predecessor = wait.predecessor.string
+        if wait.predecessorIsHead, !lastHeadState.hasRead, isConnected { actions.append(.readParent(step: step)) }
     }
 
     mutating func holdBecameLong() {
-        guard case .held(_, isLost: false) = phase, policy.isExclusive, recording.version != nil else { return }
-        (recording.version, recording.isExpectedToMatch, recording.isLongHold) = (nil, true, true)
+        guard case .held(_, isLost: false) = phase, policy.isExclusive, lastHeadState.version != nil else { return }
+        (lastHeadState.version, lastHeadState.isExpectedToMatch, lastHeadState.isLongHold) = (nil, true, true)
         actions.append(.readParent(step: step))
     }
 
     /// Makes up for the record that a short hold has omitted, because the record's modification time shows when a long
     /// hold began. A path's first contender has never waited, and so has omitted nothing.
     mutating func recordPredecessorIfOmitted(after lastHead: ContenderName?) {
-        guard exchange(&recording.isLongHold, with: false), case .held(let own, isLost: false) = phase,
-            let predecessor = ContenderName(recording.predecessor), lastHead != predecessor,
+        guard exchange(&lastHeadState.isLongHold, with: false), case .held(let own, isLost: false) = phase,
+            let predecessor = ContenderName(lastHeadState.predecessor), lastHead != predecessor,
             policy.claim == .exclusive, predecessor.claim == .exclusive, predecessor.sequence.rawValue > 0,
             predecessor.sequence.rawValue &+ 1 == SequenceNumber(ofName: own.name)?.rawValue,
-            let version = recording.version.take()
+            let version = lastHeadState.version.take()
         else { return }
         actions.append(.recordHead(.init(head: predecessor.string, own: own.name, version: version, step: step)))
     }
