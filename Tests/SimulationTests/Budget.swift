@@ -20,6 +20,8 @@ enum Budget {
     static var profile: Profile? { variable("SIMULATION_PROFILE").flatMap { Profile(rawValue: $0) } }
     /// `SIMULATION_MUTATION`: runs only this mutation.
     static var mutation: Mutation? { variable("SIMULATION_MUTATION").flatMap { Mutation(rawValue: $0) } }
+    /// `SIMULATION_CASE`: runs only the exhaustive cases whose titles start with this text.
+    static var caseTitle: String? { variable("SIMULATION_CASE") }
     /// `SIMULATION_SEEDS=from..<to`
     static var seeds: Range<UInt64>? {
         guard let bounds = variable("SIMULATION_SEEDS")?.split(separator: "..<").compactMap({ UInt64($0) }),

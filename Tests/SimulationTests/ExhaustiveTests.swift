@@ -1,3 +1,4 @@
+import Glibc
 import Testing
 import ZooKeeper
 
@@ -14,148 +15,191 @@ extension SimulationTests {
             var testDescription: String { title }
         }
 
-        static let cases: [Case] = [
+        /// A plain lock needs the last head only behind three other contenders. Every second holder records itself, so the
+        /// deciding record is the second predecessor's at first, and that of its neighbours after one release.
+        static let lastHeadCases: [Case] = [
             Case(
-                title: "2 clients, 1 lost connection",
-                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 0, lag: 2),
+                title: "4 queued clients without faults",
+                bounds: .init(clients: [0, 1, 2, 3], breaks: 0, cancellations: 0, lag: 2, queuedAfterReleases: 0),
                 isSmall: true),
             Case(
-                title: "2 clients, 1 lost connection, 1 gives up",
-                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 1, lag: 3)),
+                title: "4 queued clients, 1 gives up",
+                bounds: .init(clients: [0, 1, 2, 3], breaks: 0, cancellations: 1, lag: 1, queuedAfterReleases: 0)),
             Case(
-                title: "2 clients, 1 lost connection, 1 session expires",
-                bounds: .init(clients: [0, 1], breaks: 1, expiries: 1, cancellations: 0, lag: 2)),
-            Case(
-                title: "2 clients, no parent, 1 removal of the path",
-                bounds: .init(clients: [0, 1], breaks: 0, cancellations: 1, pathRemovals: 1, lag: 3, hasParent: false)),
-            Case(
-                title: "2 clients, 1 node deleted externally, 1 lost connection",
-                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 0, deletions: 1, lag: 2)),
-            Case(
-                title: "2 contenders of one session, 1 lost connection, 1 session expires, 1 gives up",
-                bounds: .init(clients: [0, 0], breaks: 1, expiries: 1, cancellations: 1, lag: 3)),
-            Case(
-                title: "2 contenders of one session and 1 of another",
-                bounds: .init(clients: [0, 0, 1], breaks: 0, cancellations: 1, lag: 2)),
-            Case(
-                title: "3 contenders of one session, 1 lost connection, 1 node deleted externally",
-                bounds: .init(clients: [0, 0, 0], breaks: 1, cancellations: 0, deletions: 1, lag: 1)),
-            Case(
-                title: "3 contenders of one session, 1 lost connection, 1 gives up",
-                bounds: .init(clients: [0, 0, 0], breaks: 1, cancellations: 1, lag: 1)),
-            Case(
-                title: "a writer that downgrades, and a writer; 1 lost connection",
+                title: "4 queued clients after a release, 1 gives up, and the holder writes no record",
                 bounds: .init(
-                    clients: [0, 1], breaks: 1, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1)),
+                    clients: [3, 0, 1, 2, 3], breaks: 0, cancellations: 1, lag: 1, queuedAfterReleases: 1,
+                    omitsRecord: 1)),
             Case(
-                title: "a writer that downgrades, and a writer",
+                title: "4 queued clients after a release, 1 gives up, and the third writes no record",
                 bounds: .init(
-                    clients: [0, 1], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1),
-                isSmall: true),
+                    clients: [3, 0, 1, 2, 3], breaks: 0, cancellations: 1, lag: 1, queuedAfterReleases: 1,
+                    omitsRecord: 3)),
             Case(
-                title: "a writer that downgrades, and a writer of the same session",
+                title: "4 queued clients, 1 lost connection",
+                bounds: .init(clients: [0, 1, 2, 3], breaks: 1, cancellations: 0, lag: 1, queuedAfterReleases: 0)),
+            Case(
+                title: "4 queued contenders of 2 sessions, 1 lost connection, 1 gives up",
+                bounds: .init(clients: [0, 0, 1, 1], breaks: 1, cancellations: 1, lag: 1, queuedAfterReleases: 0)),
+            Case(
+                title: "4 queued contenders: 3 writers, of which 1 may downgrade, and 1 reader",
                 bounds: .init(
-                    clients: [0, 0], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1),
-                isSmall: true),
-            Case(
-                title: "a writer that downgrades, and a reader; 1 session expires",
-                bounds: .init(
-                    clients: [0, 1], breaks: 0, expiries: 1, cancellations: 0, lag: 2, policies: [.write, .read],
-                    downgrades: 1)),
-            Case(
-                title: "2 writers, of which 1 may downgrade, and 1 reader",
-                bounds: .init(
-                    clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .read],
-                    downgrades: 1)),
-            Case(
-                title: "a semaphore of 1, 2 clients, 1 lost connection, 1 gives up",
-                bounds: .init(
-                    clients: [0, 1], breaks: 1, cancellations: 1, lag: 2,
-                    policies: [.permits(1, of: 1), .permits(1, of: 1)])),
-            Case(
-                title: "a semaphore of 2, 3 clients of which 1 requests both permits",
-                bounds: .init(
-                    clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 2,
-                    policies: [.permits(2, of: 2), .permits(1, of: 2), .permits(1, of: 2)])),
-            Case(
-                title: "2 clients, 1 on the fast path, 1 lost connection, 1 removal of the path",
-                bounds: .init(
-                    clients: [0, 1], breaks: 1, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: .init(),
-                    startsOnFastPath: true)),
-            Case(
-                title: "2 clients, 1 on the fast path, 1 removal of the path",
-                bounds: .init(
-                    clients: [0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: .init(),
-                    startsOnFastPath: true),
-                isSmall: true),
-            Case(
-                title: "2 contenders of one session on the fast path, and 1 of another; 1 removal of the path",
-                bounds: .init(
-                    clients: [0, 0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2,
-                    fastPath: .init(), startsOnFastPath: true)
-            ),
-            Case(
-                title:
-                    "2 contenders of one session on the fast path; 1 lost connection, 1 gives up",
-                bounds: .init(
-                    clients: [0, 0], breaks: 1, cancellations: 1, pathRemovals: 1, lag: 2, fastPath: .init(),
-                    startsOnFastPath: true)),
-            Case(
-                title: "2 clients, 1 on the fast path, 1 node deleted externally, 1 removal of the path",
-                bounds: .init(
-                    clients: [0, 1], breaks: 0, cancellations: 1, deletions: 1, pathRemovals: 1, lag: 2,
-                    fastPath: .init(),
-                    startsOnFastPath: true)),
-            Case(
-                title: "a writer that downgrades, in a session on the fast path, and a writer",
-                bounds: .init(
-                    clients: [0, 0, 1], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .write],
-                    downgrades: 1, fastPath: .init(), startsOnFastPath: true)),
-            Case(
-                title: "2 readers and 1 writer of one session on the fast path",
-                bounds: .init(
-                    clients: [0, 0, 0], breaks: 0, cancellations: 0, lag: 2, policies: [.read, .read, .write],
-                    fastPath: .init(), startsOnFastPath: true)),
-            Case(
-                title: "2 clients with private znodes, 1 lost connection, 1 gives up",
-                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 1, lag: 2, isPrivate: true)),
-            Case(
-                title: "3 clients with private znodes",
-                bounds: .init(clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1, isPrivate: true)),
-            Case(
-                title: "2 contenders of one session and 1 of another with private znodes, 1 gives up",
-                bounds: .init(clients: [0, 0, 1], breaks: 0, cancellations: 1, lag: 1, isPrivate: true)),
-            Case(
-                title: "a writer that downgrades, and a writer, both with private znodes",
-                bounds: .init(
-                    clients: [0, 1], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1,
-                    isPrivate: true),
-                isSmall: true),
-            Case(
-                title: "a semaphore of 1, 3 clients with private znodes",
-                bounds: .init(
-                    clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1,
-                    policies: [.permits(1, of: 1), .permits(1, of: 1), .permits(1, of: 1)], isPrivate: true)),
-            Case(
-                title: "3 clients, 1 gives up", bounds: .init(clients: [0, 1, 2], breaks: 0, cancellations: 1, lag: 2)),
+                    clients: [0, 1, 2, 3], breaks: 0, cancellations: 0, lag: 1,
+                    policies: [.write, .write, .write, .read], downgrades: 1, queuedAfterReleases: 0)),
         ]
+
+        static let cases: [Case] =
+            lastHeadCases + [
+                Case(
+                    title: "2 clients, 1 lost connection",
+                    bounds: .init(clients: [0, 1], breaks: 1, cancellations: 0, lag: 2),
+                    isSmall: true),
+                Case(
+                    title: "2 clients, 1 lost connection, 1 gives up",
+                    bounds: .init(clients: [0, 1], breaks: 1, cancellations: 1, lag: 3)),
+                Case(
+                    title: "2 clients, 1 lost connection, 1 session expires",
+                    bounds: .init(clients: [0, 1], breaks: 1, expiries: 1, cancellations: 0, lag: 2)),
+                Case(
+                    title: "2 clients, no parent, 1 removal of the path",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 0, cancellations: 1, pathRemovals: 1, lag: 3, hasParent: false)),
+                Case(
+                    title: "2 clients, 1 node deleted externally, 1 lost connection",
+                    bounds: .init(clients: [0, 1], breaks: 1, cancellations: 0, deletions: 1, lag: 2)),
+                Case(
+                    title: "2 contenders of one session, 1 lost connection, 1 session expires, 1 gives up",
+                    bounds: .init(clients: [0, 0], breaks: 1, expiries: 1, cancellations: 1, lag: 3)),
+                Case(
+                    title: "2 contenders of one session and 1 of another",
+                    bounds: .init(clients: [0, 0, 1], breaks: 0, cancellations: 1, lag: 2)),
+                Case(
+                    title: "3 contenders of one session, 1 lost connection, 1 node deleted externally",
+                    bounds: .init(clients: [0, 0, 0], breaks: 1, cancellations: 0, deletions: 1, lag: 1)),
+                Case(
+                    title: "3 contenders of one session, 1 lost connection, 1 gives up",
+                    bounds: .init(clients: [0, 0, 0], breaks: 1, cancellations: 1, lag: 1)),
+                Case(
+                    title: "a writer that downgrades, and a writer; 1 lost connection",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 1, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1)
+                ),
+                Case(
+                    title: "a writer that downgrades, and a writer",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1),
+                    isSmall: true),
+                Case(
+                    title: "a writer that downgrades, and a writer of the same session",
+                    bounds: .init(
+                        clients: [0, 0], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1),
+                    isSmall: true),
+                Case(
+                    title: "a writer that downgrades, and a reader; 1 session expires",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 0, expiries: 1, cancellations: 0, lag: 2, policies: [.write, .read],
+                        downgrades: 1)),
+                Case(
+                    title: "2 writers, of which 1 may downgrade, and 1 reader",
+                    bounds: .init(
+                        clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .read],
+                        downgrades: 1)),
+                Case(
+                    title: "a semaphore of 1, 2 clients, 1 lost connection, 1 gives up",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 1, cancellations: 1, lag: 2,
+                        policies: [.permits(1, of: 1), .permits(1, of: 1)])),
+                Case(
+                    title: "a semaphore of 2, 3 clients of which 1 requests both permits",
+                    bounds: .init(
+                        clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 2,
+                        policies: [.permits(2, of: 2), .permits(1, of: 2), .permits(1, of: 2)])),
+                Case(
+                    title: "2 clients, 1 on the fast path, 1 lost connection, 1 removal of the path",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 1, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: .init(),
+                        startsOnFastPath: true)),
+                Case(
+                    title: "2 clients, 1 on the fast path, 1 removal of the path",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: .init(),
+                        startsOnFastPath: true),
+                    isSmall: true),
+                Case(
+                    title: "2 contenders of one session on the fast path, and 1 of another; 1 removal of the path",
+                    bounds: .init(
+                        clients: [0, 0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2,
+                        fastPath: .init(), startsOnFastPath: true)
+                ),
+                Case(
+                    title:
+                        "2 contenders of one session on the fast path; 1 lost connection, 1 gives up",
+                    bounds: .init(
+                        clients: [0, 0], breaks: 1, cancellations: 1, pathRemovals: 1, lag: 2, fastPath: .init(),
+                        startsOnFastPath: true)),
+                Case(
+                    title: "2 clients, 1 on the fast path, 1 node deleted externally, 1 removal of the path",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 0, cancellations: 1, deletions: 1, pathRemovals: 1, lag: 2,
+                        fastPath: .init(),
+                        startsOnFastPath: true)),
+                Case(
+                    title: "a writer that downgrades, in a session on the fast path, and a writer",
+                    bounds: .init(
+                        clients: [0, 0, 1], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .write],
+                        downgrades: 1, fastPath: .init(), startsOnFastPath: true)),
+                Case(
+                    title: "2 readers and 1 writer of one session on the fast path",
+                    bounds: .init(
+                        clients: [0, 0, 0], breaks: 0, cancellations: 0, lag: 2, policies: [.read, .read, .write],
+                        fastPath: .init(), startsOnFastPath: true)),
+                Case(
+                    title: "2 clients with private znodes, 1 lost connection, 1 gives up",
+                    bounds: .init(clients: [0, 1], breaks: 1, cancellations: 1, lag: 2, isPrivate: true)),
+                Case(
+                    title: "3 clients with private znodes",
+                    bounds: .init(clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1, isPrivate: true)),
+                Case(
+                    title: "2 contenders of one session and 1 of another with private znodes, 1 gives up",
+                    bounds: .init(clients: [0, 0, 1], breaks: 0, cancellations: 1, lag: 1, isPrivate: true)),
+                Case(
+                    title: "a writer that downgrades, and a writer, both with private znodes",
+                    bounds: .init(
+                        clients: [0, 1], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1,
+                        isPrivate: true),
+                    isSmall: true),
+                Case(
+                    title: "a semaphore of 1, 3 clients with private znodes",
+                    bounds: .init(
+                        clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1,
+                        policies: [.permits(1, of: 1), .permits(1, of: 1), .permits(1, of: 1)], isPrivate: true)),
+                Case(
+                    title: "3 clients, 1 gives up",
+                    bounds: .init(clients: [0, 1, 2], breaks: 0, cancellations: 1, lag: 2)),
+            ]
 
         @Test func noReachableStateViolatesAnInvariant() async {
             var sum = 0
             let start = ContinuousClock.now
-            for var search in Self.cases where Budget.isFull || search.isSmall {
+            for var search in Self.cases
+            where Budget.caseTitle.map(search.title.hasPrefix) ?? (Budget.isFull || search.isSmall) {
                 if !Budget.isFull { search.bounds.lag = 1 }
                 let began = ContinuousClock.now
                 let outcome = await Explorer.explore(search.bounds)
                 sum += outcome.states
                 print(
                     "\(search.title), servers at most \(search.bounds.lag) writes behind: \(outcome.states) states,",
-                    "\(outcome.transitions) steps, depth \(outcome.depth), \(ContinuousClock.now - began)",
+                    "\(outcome.transitions) steps, depth \(outcome.depth), \(ContinuousClock.now - began),",
+                    "\(peakMebibytes) MiB at most so far,", "\(outcome.lastHeadStates) states decided by the last head",
                     outcome.grantsWithoutList > 0 ? "\(outcome.grantsWithoutList) grants without a listing" : "",
                     outcome.watchesJoined > 0 ? "\(outcome.watchesJoined) watches shared" : "")
                 #expect((outcome.grantsWithoutList > 0) == search.bounds.startsOnFastPath)
                 let clients = search.bounds.clients
-                #expect((outcome.watchesJoined > 0) == (Set(clients).count < clients.count))
+                if search.bounds.queuedAfterReleases == nil {
+                    #expect((outcome.watchesJoined > 0) == (Set(clients).count < clients.count))
+                } else {
+                    #expect(outcome.lastHeadStates > 0, "\(search.title)")
+                }
                 #expect(outcome.isComplete || outcome.violation != nil)
                 if let violation = outcome.violation {
                     Issue.record(
@@ -166,7 +210,25 @@ extension SimulationTests {
                 }
             }
             print("\(sum) states in \(ContinuousClock.now - start)")
-            if Budget.isFull { #expect(sum >= 1_000_000) }
+            #expect(sum >= (Budget.isFull && Budget.caseTitle == nil ? 1_000_000 : 1))
+        }
+
+        private var peakMebibytes: Int {
+            var usage = rusage()
+            getrusage(RUSAGE_SELF.rawValue, &usage)
+            return usage.ru_maxrss / 1024
+        }
+
+        /// Only a waiter that gives up can leave ahead of the holder, and so make either bug matter.
+        @Test func searchDetectsInjectedLastHeadBugs() async {
+            var rules = InjectedBugs.none
+            rules.recordsWaiterAsLastHead = true
+            for search in Self.lastHeadCases where search.bounds.cancellations > 0 {
+                await expectViolation("\(search.title): waiter recorded as the last head", search.bounds, rules)
+                var bounds = search.bounds
+                bounds.acceptsAnyRecord = true
+                await expectViolation("\(search.title): record that proves nothing is accepted", bounds, .none)
+            }
         }
 
         /// Injects one bug at a time into the read-write lock and the semaphore. The search must detect each of them.

@@ -1,5 +1,7 @@
 import Testing
 
+@testable import ZooKeeperLocks
+
 extension SimulationTests {
     /// Checks that the simplified servers of ``SmallWorld`` behave like the ensemble model of the timed schedules.
     ///
@@ -14,7 +16,7 @@ extension SimulationTests {
                 clients: [0, 1], breaks: 2, expiries: 0, cancellations: 1, pathRemovals: 2, lag: 3, hasParent: false),
             .init(
                 clients: [0, 0, 0, 1], breaks: 2, expiries: 1, cancellations: 1, deletions: 1, pathRemovals: 2, lag: 3,
-                fastPath: ExhaustiveTests.immediateFastPath, startsOnFastPath: true),
+                fastPath: .init(), startsOnFastPath: true),
             .init(clients: [0, 1, 2], breaks: 3, expiries: 1, cancellations: 2, deletions: 1, lag: 4),
         ]
 

@@ -10,6 +10,8 @@ struct Explorer {
         var grantsWithoutList = 0
         /// The number of transitions in which a contender shares another contender's watch.
         var watchesJoined = 0
+        /// The number of states in which the last head shows a waiter that its predecessor is the head.
+        var lastHeadStates = 0
         var depth = 0
         /// Whether all reachable states were visited. `false` if the search stopped early, for example at `limit`.
         var isComplete = false
@@ -29,6 +31,7 @@ struct Explorer {
         var transitions = 0
         var grantsWithoutList = 0
         var watchesJoined = 0
+        var lastHeadStates = 0
         var violation: (message: String, parent: UInt32, step: SmallWorld.Step?)?
     }
 
@@ -66,6 +69,7 @@ struct Explorer {
                     outcome.transitions += batch.transitions
                     outcome.grantsWithoutList += batch.grantsWithoutList
                     outcome.watchesJoined += batch.watchesJoined
+                    outcome.lastHeadStates += batch.lastHeadStates
                     if let violation = batch.violation {
                         var path = path(to: violation.parent)
                         if let step = violation.step { path.append(step) }
@@ -103,12 +107,15 @@ struct Explorer {
                 batch.violation = (violation, index, nil)
                 return batch
             }
+            var usesLastHead = false
+            defer { batch.lastHeadStates += usesLastHead ? 1 : 0 }
             for step in steps + world.faults {
                 var next = world
                 next.take(step)
                 batch.transitions += 1
                 batch.grantsWithoutList += next.grantsWithoutList - world.grantsWithoutList
                 batch.watchesJoined += next.watchesJoined - world.watchesJoined
+                usesLastHead = usesLastHead || next.lastHeadDecisions > world.lastHeadDecisions
                 if let violation = next.violation {
                     batch.violation = (violation, index, step)
                     return batch

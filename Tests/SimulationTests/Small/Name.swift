@@ -56,7 +56,7 @@ struct Name: Hashable {
     private static let markers = ["lock-", "__READ__", "__WRIT__", "permits-1-", "permits-2-", "permits-3-"]
 
     private static let strings: [String] = markers.flatMap { marker in
-        (0..<4 * 10 * 64).map { index in
+        (0..<5 * 10 * 64).map { index in
             let digits = String(index % 64)
             return "_c_\(index / 640)\(index / 64 % 10)\(zeros)-\(marker)"
                 + String(repeating: "0", count: 10 - digits.count)
@@ -67,7 +67,7 @@ struct Name: Hashable {
     /// The name as a string. The strings are precomputed because the search needs them millions of times.
     var string: String {
         guard contender != .max else { return self == .children ? "" : "lock" }
-        let string = Self.strings[Int(claim) * 2560 + Int(contender) * 640 + Int(entry) * 64 + Int(sequence)]
+        let string = Self.strings[Int(claim) * 3200 + Int(contender) * 640 + Int(entry) * 64 + Int(sequence)]
         return retries == 0 ? string : "\(string.prefix(34))\(retries)\(string.dropFirst(35))"
     }
 }

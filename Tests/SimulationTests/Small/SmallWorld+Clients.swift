@@ -150,7 +150,8 @@ extension SmallWorld {
     }
 
     mutating func post(_ number: Int, _ event: QueueMachine.Event?) {
-        guard let event else { return }
+        guard let event = event.map({ distort($0, for: number) }) else { return }
+        let previousWait = contenders[number].wait
         note("c\(number) <- \(event)")
         let isValid = clients[contenders[number].client].leaseIsValid
         let skipsListing = contenders[number].machine.expectsEmptyQueue
@@ -163,6 +164,7 @@ extension SmallWorld {
             }
             if case .isSet(let event) = sharing { joined.append(event) }
         }
+        if lastHeadDecided(event, for: number, after: previousWait) { lastHeadDecisions += 1 }
         for event in joined { post(number, event) }
     }
 
@@ -170,6 +172,9 @@ extension SmallWorld {
         note("c\(number) -> \(action)")
         if contenders[number].hasEnded { report("c\(number) has already ended, but requests \(action)") }
         let client = contenders[number].client
+        if number == omitsRecord, case .delete(let name, recordingAt: _?) = action {
+            return perform(number, .delete(name))
+        }
         if let operation = QueueOperation(action) {
             var clientRequest = SmallRequest(
                 contender: UInt8(number), entry: contenders[number].entry, operation: operation)

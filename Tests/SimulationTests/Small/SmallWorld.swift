@@ -29,6 +29,12 @@ struct SmallWorld {
         var fastPath: UncontendedFastPath.InjectedBugs?
         /// Whether the first client starts as if it had just released the lock after an uncontended acquisition.
         var startsOnFastPath = false
+        /// If set, the search starts with all contenders in the queue, after this many of them have released the lock.
+        var queuedAfterReleases: Int?
+        /// A contender that never records itself as the last head, like another library's.
+        var omitsRecord: Int?
+        /// An injected bug: a waiter takes any last head for the one that it requires.
+        var acceptsAnyRecord = false
         /// An injected bug: a watch is treated as set while its request is still pending.
         var joinsWatchesTooEarly = false
         /// An injected bug: other events can overtake the confirmation that a shared watch is set.
@@ -60,6 +66,8 @@ struct SmallWorld {
     let joinsWatchesTooEarly: Bool
     let confirmsWatchesLate: Bool
     let isPrivate: Bool
+    let omitsRecord: Int?
+    let acceptsAnyRecord: Bool
     var tree = SmallTree()
     var log: [SmallLogEntry] = []
     var servers: [SmallServer]
@@ -80,6 +88,8 @@ struct SmallWorld {
     var grantsWithoutList = 0
     /// The number of watches that were shared instead of requested.
     var watchesJoined = 0
+    /// The number of times that the last head showed a waiter that its predecessor is the head.
+    var lastHeadDecisions = 0
     /// The trace, which is recorded only when a run is replayed.
     var trace: [String]?
 
@@ -92,6 +102,7 @@ struct SmallWorld {
         let each = (0..<count).map { client in bounds.clients.count { $0 == client } }
         isSymmetric =
             bounds.pathRemovals == 0 && bounds.isSymmetric && Set(each).count == 1 && Set(bounds.policies).count < 2
+            && bounds.queuedAfterReleases == nil && bounds.omitsRecord == nil
         clients = (0..<count).map {
             SmallClient(session: UInt8($0), fastPath: bounds.fastPath.map { UncontendedFastPath($0, minimumStreak: 0) })
         }
@@ -103,7 +114,7 @@ struct SmallWorld {
         }
         fastPathRules = bounds.fastPath
         (joinsWatchesTooEarly, confirmsWatchesLate) = (bounds.joinsWatchesTooEarly, bounds.confirmsWatchesLate)
-        isPrivate = bounds.isPrivate
+        (isPrivate, omitsRecord, acceptsAnyRecord) = (bounds.isPrivate, bounds.omitsRecord, bounds.acceptsAnyRecord)
         permits = bounds.policies.first?.permits
         servers = Array(repeating: SmallServer(), count: count)
         if bounds.hasParent {
@@ -111,6 +122,7 @@ struct SmallWorld {
             for index in servers.indices { servers[index].tree.hasParent = true }
         }
         if bounds.startsOnFastPath { setUpRecentRelease() }
+        if let releases = bounds.queuedAfterReleases { setUpQueue(releases: releases) }
     }
 
     /// Sets up the state in which the first client has created and deleted the first znode, and has watched the lock
@@ -235,6 +247,7 @@ struct SmallWorld {
             post(Int(number), operation.event(.success(.done)))
         }
         trim()
+        violation = violation ?? wrongBelief
     }
 
     /// Discards the log entries that all servers have applied.
