@@ -12,10 +12,11 @@ let isPortable = true
 #endif
 
 /// The tests to build. `thorough` adds the simulation and the tests of the tools, and `all` also adds the slow tests
-/// with real servers. Both run the costly searches in full; see `TestSelection`.
+/// with real servers. Both run the costly searches in full; see `TestSelection`. `simulation` builds no other tests, which
+/// saves most of the time of an optimized build.
 let testSelection = Context.environment["ZOOKEEPER_LOCKS_TESTS"]
 let includesSlowTests = testSelection == "all"
-let includesThoroughTests = includesSlowTests || testSelection == "thorough"
+let includesThoroughTests = includesSlowTests || testSelection == "thorough" || testSelection == "simulation"
 
 /// The transport traits that are enabled by default. `ZOOKEEPER_LOCKS_TRANSPORTS=all` enables both in every package of
 /// this repository, so that the tests, the soak test and the benchmarks can select one at run time.
@@ -340,3 +341,5 @@ if !isPortable && includesSlowTests {
         ),
     ]
 }
+
+if testSelection == "simulation" { package.targets.removeAll { $0.isTest && $0.name != "SimulationTests" } }

@@ -6,7 +6,7 @@
 # The first five share the debug build, which `extended` replaces at its end.
 candidate_steps=(
     released:150 snapshots:60 fuzz:60 soak:80 extended:180 new-package:40 deb:40 simulation:100
-    thread-sanitizer:160 address-sanitizer:100
+    exhaustive:100 thread-sanitizer:160 address-sanitizer:100
 )
 
 as_a_user() { with_default_traits env -u ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS "$@"; }
@@ -52,14 +52,23 @@ stage_deb() {
     as_a_user Tests/Checks/deb
 }
 
+# Runs a suite of the simulation in an optimized build, which the steps share.
+run_simulation() {
+    ./zk-config/setup
+    run_tests with_default_traits ZOOKEEPER_LOCKS_TESTS=simulation "${@:2}" \
+        swift test -c release "${flags[@]}" --filter "$1"
+}
+
 stage_simulation() {
     # No two runs use the same seeds.
     local first=$((EPOCHSECONDS * 1000000))
     step "ten minutes of the simulation, from the seed $first"
-    ./zk-config/setup
-    run_tests with_default_traits ZOOKEEPER_LOCKS_TESTS=thorough \
-        SIMULATION_SEEDS="$first..<$((first + 1000000))" SIMULATION_MINUTES=10 \
-        swift test -c release "${flags[@]}" --filter RandomScheduleTests
+    run_simulation RandomScheduleTests SIMULATION_SEEDS="$first..<$((first + 1000000))" SIMULATION_MINUTES=10
+}
+
+stage_exhaustive() {
+    step "every state of the small configurations"
+    run_simulation ExhaustiveTests SIMULATION_CASE=
 }
 
 stage_thread-sanitizer() {

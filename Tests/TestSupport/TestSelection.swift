@@ -9,7 +9,7 @@ import Foundation
 /// Decides whether the costly searches and sweeps run in full. A plain `swift test` skips them or checks a sample.
 package enum TestSelection {
     /// Whether `ZOOKEEPER_LOCKS_TESTS` selects more than the quick tests.
-    package static let isThorough = ["thorough", "all"].contains(
+    package static let isThorough = ["thorough", "all", "simulation"].contains(
         ProcessInfo.processInfo.environment["ZOOKEEPER_LOCKS_TESTS"])
 
     /// Returns `full`, or `quick` in the quick tests.
