@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
-import ZooKeeper
 
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 
 /// Tests that a guarded transaction cannot commit once the next holder in the same session has the lock.
@@ -56,6 +56,29 @@ import ZooKeeper
             await expect(.noNode) { try await client.commit(guarded) }
             await release
             await second.release()
+        }
+    }
+
+    @Test(arguments: [false, true]) func nextHolderBeginsOnlyAfterTheDeleteIsSent(isMultiLock: Bool) async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let (first, waiter) = try await holderAndWaiter(client, isMultiLock: isMultiLock)
+            let (node, isGranted, order) = (first.node, Latch(), Recorder<String>())
+            let second = Task {
+                let lease = try await waiter.value
+                order.append("grant")
+                isGranted.open()
+                return lease
+            }
+            interceptor.setRule { request in
+                guard request.deletes(node), order.all.count < 2 else { return .forward }
+                // Give a premature grant the time to overtake the request.
+                isGranted.wait(atMost: .milliseconds(100))
+                order.append("delete")
+                return .forward
+            }
+            await first.release()
+            try await second.value.release()
+            #expect(order.all.first == "delete")
         }
     }
 

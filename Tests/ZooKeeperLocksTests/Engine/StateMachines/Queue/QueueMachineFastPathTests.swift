@@ -25,6 +25,11 @@ import ZooKeeper
         #expect(harness.machine.firstNode?.string == own.name)
     }
 
+    @Test func numberThatMayRepeatGrantsNothingOnTheFastPath() {
+        var harness = entered()
+        #expect(harness.send(.created(.success(Harness.own(.max)), isFirst: true)) == [.list(step: 1)])
+    }
+
     @Test func contenderNotKnownToBeFirstListsQueue() {
         var harness = entered()
         let actions = harness.send(.created(.success(own)))

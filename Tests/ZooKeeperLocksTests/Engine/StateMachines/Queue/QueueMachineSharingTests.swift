@@ -33,6 +33,15 @@ import ZooKeeper
     private let single = Claim.permits(1)
     private let policy = QueuePolicy.permits(1, of: 2)
 
+    @Test func listingOfAnotherWaiterGrantsOnlyPermitsThatAreFree() {
+        let (holder, own) = (name(1, .permits(2)), name(5, single, isOwn: true))
+        var harness = entered(policy, behind: [holder])
+        harness.send(.listingShared(QueueListing([holder, own])))
+        #expect(!harness.isGranted)
+        harness.send(.listingShared(QueueListing([own])))
+        #expect(harness.isGranted)
+    }
+
     @Test func permitCountMismatchFailsAcquire() {
         var harness = Harness()
         harness.machine = QueueMachine(onlyIfAvailable: false, policy: policy)
@@ -151,10 +160,28 @@ import ZooKeeper
         #expect(harness.send(.release) == [.delete(name(5, .read, isOwn: true))])
     }
 
+    /// The fast path would otherwise conclude from this reader's release that the queue is empty.
+    @Test func readerBehindAnotherReaderIsNotFirst() {
+        #expect(entered(.read, behind: [name(1, .read)]).machine.firstNode == nil)
+        #expect(entered(.read, behind: []).machine.firstNode != nil)
+    }
+
     // MARK: Downgrade
 
     private var writer: String { name(5, .write, isOwn: true) }
     private var reader: String { name(5, .read, isOwn: true) }
+
+    @Test(arguments: [false, true]) func writerIsRecordedAsLastHeadOnlyWithoutADowngrade(downgrades: Bool) {
+        var harness = entered(.write, behind: [name(4, .exclusive)])
+        harness.send(.watched(writer, .success(())))
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil)), version: 6))
+        harness.send(.predecessorYielded(name(4, .exclusive)))
+        if downgrades {
+            harness.send(.downgrade)
+            harness.send(.replaced(reader, .success(())))
+        }
+        #expect(harness.send(.release).last == (downgrades ? .delete(reader) : .delete(writer, recordingAt: 6)))
+    }
 
     @Test func downgradeReplacesWriterNodeWithReaderNode() {
         var harness = entered(.write, behind: [])
