@@ -9,8 +9,10 @@ struct Footprint: Sendable {
 
     var name: String
     var outcomes = Outcome.allCases
-    /// The znodes that remain after an outcome, relative to the path. The path itself is `""`.
-    var records: @Sendable (Outcome) -> [String] = { _ in [] }
+    /// The znodes that remain, relative to the path. The path itself is `""`.
+    var records: [String] = []
+    /// Replaces `records` after an error or a loss.
+    var recordsOfFailure: [String]?
     /// The key paths that a lost session may leave until a sweep.
     var keys: [String] = []
     var run: @Sendable (Use) async throws -> Void
@@ -38,7 +40,7 @@ struct Footprint: Sendable {
             let semaphore = try client.semaphore(path, permits: 1, options: .init(acl: acl))
             try await semaphore.withPermits(timeout: timeout) { _ in try await body() }
         },
-        recipe("reduced semaphore", records: { _ in ["/reserve"] }) { client, acl, timeout, body in
+        recipe("reduced semaphore", records: ["/reserve"]) { client, acl, timeout, body in
             if try await client.exists(path) == nil { try await client.changePermits(of: path, to: 2, acl: acl) }
             let new = try client.semaphore(path, permits: 1, replacing: 2, options: .init(acl: acl))
             try await new.withPermits(timeout: timeout) { _ in try await body() }
@@ -47,11 +49,11 @@ struct Footprint: Sendable {
             let locks = try client.multiLock([path + "/a", path + "/b"], options: .init(acl: acl))
             try await locks.withLocks(timeout: timeout) { _ in try await body() }
         },
-        recipe("key", records: { _ in [""] }, keys: ["/a"]) { client, acl, timeout, body in
+        recipe("key", records: [""], keys: ["/a"]) { client, acl, timeout, body in
             let keys = try client.keyedLock(path, options: .init(acl: acl))
             try await keys.withLock("a", timeout: timeout) { _ in try await body() }
         },
-        recipe("keys", records: { _ in [""] }, keys: ["/a", "/b"]) { client, acl, timeout, body in
+        recipe("keys", records: [""], keys: ["/a", "/b"]) { client, acl, timeout, body in
             let keys = try client.keyedLock(path, options: .init(acl: acl))
             try await keys.withLocks(["a", "b"], timeout: timeout) { _ in try await body() }
         },
@@ -63,21 +65,21 @@ struct Footprint: Sendable {
             let election = try client.election(path, options: .init(acl: acl))
             try await election.withLeadership(timeout: timeout) { _ in try await body() }
         },
-        recipe("result", records: { [.error, .loss].contains($0) ? [] : ["/1", "/1/result"] }) {
+        recipe("result", records: ["/1", "/1/result"], recordsOfFailure: []) {
             client, acl, timeout, body in
             if timeout == nil { try await client.removeRunOnceResults(under: path, olderThan: .zero) }
             try await client.runOnce(path + "/1", options: .init(acl: acl)).run(timeout: timeout) { _ in
                 try await body()
             }
         },
-        recipe("batch", records: { [.error, .loss].contains($0) ? ["/attempts", "/attempts/a"] : [] }) {
+        recipe("batch", recordsOfFailure: ["/attempts", "/attempts/a"]) {
             client, acl, timeout, body in
             try await client.batchClaim(path, options: .init(acl: acl)).withBatch(of: ["a"], upTo: 1, timeout: timeout)
             {
                 if !$0.isEmpty { try await body() }
             }
         },
-        recipe("job", outcomes: [.success, .error, .loss], records: { _ in jobRecords }) { client, acl, _, body in
+        recipe("job", outcomes: [.success, .error, .loss], records: jobRecords) { client, acl, _, body in
             if try await client.exists(path) != nil { try await client.jobControl(path).remove() }
             let ended = Promise<(any Error)?>()
             let job = try client.schedule(path, every: .seconds(1), options: .init(acl: acl))
@@ -123,7 +125,7 @@ struct Footprint: Sendable {
         holder("run --also \(path)/b \(path)/a"),
         holder("run --key a \(path)"),
         holder("elect \(path)", outcomes: [.success, .error]),
-        Footprint(name: "zklock run --once-per", outcomes: [.success, .error, .loss], records: { _ in jobRecords }) {
+        Footprint(name: "zklock run --once-per", outcomes: [.success, .error, .loss], records: jobRecords) {
             _ = try await $0.zklock("job remove \(path)")
             try await $0.hold("run --once-per day \(path)")
         },
@@ -132,7 +134,7 @@ struct Footprint: Sendable {
             "run --once-per day \(path) -- true", "job stop --reason test \(path)", "job pause --reason test \(path)",
             "job resume \(path)", "job withdraw \(path)", "job remove \(path)",
         ]),
-        Footprint(name: "zklock job run", outcomes: [.success], records: { _ in jobRecords }) { use in
+        Footprint(name: "zklock job run", outcomes: [.success], records: jobRecords) { use in
             try await use.withClient { client, acl in
                 let job = try client.schedule(path, on: .onRequest, options: .init(acl: acl))
                 async let running: Void = job.run { _, _ in try await use.inspect() }
@@ -154,23 +156,25 @@ struct Footprint: Sendable {
             ["change --permits 3 \(path)/a", "change --recursive --permits 2 \(path)"], records: ["/a", "/%permits"]),
         command(["doctor \(path)"]),
         command(["bench --duration 100ms --sessions 2 \(path)"]),
-        Footprint(name: "zklock create-root", outcomes: [.success], records: { _ in [""] }) {
+        Footprint(name: "zklock create-root", outcomes: [.success], records: [""]) {
             try await $0.check("create-root --servers \($0.configuration.servers)\(path)")
         },
     ]
 
     private static func recipe(
         _ name: String, outcomes: [Outcome] = Outcome.allCases,
-        records: @escaping @Sendable (Outcome) -> [String] = { _ in [] }, keys: [String] = [],
+        records: [String] = [], recordsOfFailure: [String]? = nil, keys: [String] = [],
         _ call: @escaping Use.Call
     ) -> Footprint {
-        Footprint(name: name, outcomes: outcomes, records: records, keys: keys) { try await $0.hold(call) }
+        Footprint(name: name, outcomes: outcomes, records: records, recordsOfFailure: recordsOfFailure, keys: keys) {
+            try await $0.hold(call)
+        }
     }
 
     private static func change(
         _ name: String, records: [String], _ call: @escaping @Sendable (ZooKeeperClient, [ACL]) async throws -> Void
     ) -> Footprint {
-        Footprint(name: name, outcomes: [.success], records: { _ in records }) { try await $0.withClient(call) }
+        Footprint(name: name, outcomes: [.success], records: records) { try await $0.withClient(call) }
     }
 
     private static func holder(_ line: String, outcomes: [Outcome] = Outcome.allCases) -> Footprint {
@@ -178,7 +182,7 @@ struct Footprint: Sendable {
     }
 
     private static func command(_ lines: [String], records: [String] = []) -> Footprint {
-        Footprint(name: "zklock \(lines)", outcomes: [.success], records: { _ in records }) { use in
+        Footprint(name: "zklock \(lines)", outcomes: [.success], records: records) { use in
             for line in lines {
                 try await use.check(line)
                 try await use.inspect()

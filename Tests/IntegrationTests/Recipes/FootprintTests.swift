@@ -84,7 +84,8 @@ import ZooKeeperTestKit
 
             try await waitForContainerRemoval(reader)
             let outcome = try #require(sessions.last)
-            let records = footprint.records(outcome).map { Self.path + $0 }
+            let recordsOfFailure = [.error, .loss].contains(outcome) ? footprint.recordsOfFailure : nil
+            let records = (recordsOfFailure ?? footprint.records).map { Self.path + $0 }
             let abandonedKeys = outcome == .loss ? footprint.keys.map { Self.path + $0 } : []
             let remaining = try await tree(reader).keys.filter { before[$0] == nil && !abandonedKeys.contains($0) }
                 // A reservation has a random name.
