@@ -8,9 +8,9 @@ import ZooKeeper
 /// and each of the others watches only its predecessor; see ``decide(_:_:)``. The znode's name contains a UUID, so the
 /// contender can find the znode even if the response to the create request is lost (ZOOKEEPER-1262).
 ///
-/// The machine grants the lock without a listing in three cases: when a predecessor that it knows to be the head is deleted
-/// (see ``Wait``), when the create response shows that the contender is first, and when a holder in the same session hands
-/// the lock over. `Sources/PROTOCOL.md` argues each of them.
+/// The machine grants the lock without a listing in three cases: when it learns that a predecessor which was the head has
+/// been deleted (see ``Wait``), when the create response shows that the contender is first, and when a holder in the same
+/// session hands the lock over. `Sources/PROTOCOL.md` argues each of them.
 ///
 /// The driver performs the actions in order and passes their results back as events. The machine ignores events that do
 /// not apply to the current phase, because they are responses to obsolete requests.
