@@ -13,7 +13,7 @@ struct CancellationPace {
     /// The jobs that have finished in the current interval, and the CPU time that they have used.
     var finished: (count: Int, cpuTime: Duration) = (0, .zero)
 
-    /// Doubles the threads unless, at their current rate, they take the last job within a quarter of the stop margin.
+    /// Returns how many threads to add, so that the last job begins within a quarter of the stop margin if possible.
     ///
     /// The rest of the margin is for the bodies, and for more threads in case the last handlers are the slow ones.
     ///
