@@ -77,6 +77,17 @@ import _ZooKeeperToolArguments
         #expect(rows[2].contains("9      12.0 s    unknown   _c_"))
     }
 
+    @Test func furtherHoldersAreCountedInTextAndJSON() throws {
+        let single = try summary("/l/a")
+        var shared = single
+        shared.holderCount = 3
+        let rows = QueueText.table([single, shared], now: 0).split(separator: "\n")
+        try #require(rows.count == 3)
+        #expect(rows[2] == rows[1] + " and 2 more")
+        #expect(QueueText.line(single).text.contains(#""holderCount":1"#))
+        #expect(QueueText.line(shared).text.contains(#""holderCount":3"#))
+    }
+
     @Test func escapedKeyIsShownInText() throws {
         let queue = try heldQueue("/l/a%2Fb")
         #expect(QueueText.table(queue, now: 0).hasPrefix("key: a/b\n"))

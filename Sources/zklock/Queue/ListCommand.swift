@@ -15,6 +15,9 @@ struct ListCommand: AsyncParsableCommand {
             IN QUEUE is the time since a contender joined the queue, including its wait. HELD FOR is the time since \
             the holder acquired the lock. ZooKeeper does not record that, so it is unknown for some holders.
 
+            If a semaphore or read lock has several holders, its row describes the first, and ends with the number of \
+            others, as in "and 2 more". In JSON, holderCount includes the first. List the lock's own path to see them all.
+
             After the locks, shows the last run of each scheduled job (`zklock run --once-per`), even if its lock is \
             free. With --json, jobs are listed only if you pass --jobs.
 

@@ -25,7 +25,8 @@ enum QueueText {
         for lock in locks {
             rows.append([
                 lock.path.string, "\(lock.waiting)", "\(lock.holder.fencingToken)", age(lock.holder, now),
-                holdingSince[lock.path].map { time(since: $0, now) } ?? "unknown", describe(lock.holder),
+                holdingSince[lock.path].map { time(since: $0, now) } ?? "unknown",
+                describe(lock.holder) + (lock.holderCount > 1 ? " and \(lock.holderCount - 1) more" : ""),
             ])
         }
         let keys = locks.map { key(of: $0.path) }
@@ -62,6 +63,7 @@ enum QueueText {
         line.add("waiting", lock.waiting)
         add(lock.holder, ahead: 0, holds: true, to: &line)
         if let holdingSince { line.add("holdingSinceMs", holdingSince) }
+        line.add("holderCount", lock.holderCount)
         return line
     }
 

@@ -132,8 +132,9 @@ enum LockSearch {
             guard let holder = try await QueueReader.entry(name, at: path, client) else { continue }
             let claims = names.contenders[index...].map(\.claim)
             let permits = claims.count > 1 ? try await QueueReader(client, path).permits(names.contenders) : nil
-            let waiting = claims.count - QueueSnapshot.holderCount(of: claims, permits: permits)
-            let lock = LockSummary(path: path, holder: holder, waiting: waiting)
+            let holderCount = QueueSnapshot.holderCount(of: claims, permits: permits)
+            var lock = LockSummary(path: path, holder: holder, waiting: claims.count - holderCount)
+            lock.holderCount = holderCount
             // If the first contender has left since the listing, `parent` does not describe the new holder's grant.
             let since = index == 0 ? await QueueReader(client, path).holdingSince(holder, parent) : nil
             return Finding(znode: znode, lock: lock, holdingSince: since, beneath: beneath)

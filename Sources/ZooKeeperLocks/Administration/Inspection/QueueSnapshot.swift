@@ -90,6 +90,10 @@ public struct LockSummary: Hashable, Sendable {
     public var path: NodePath
     /// The contender that holds the lock. If there are several holders, this is the first.
     public var holder: QueueEntry
+    /// The number of holders, including ``holder``. Only read locks and semaphores can have more than one.
+    ///
+    /// Comparisons of two summaries ignore this property.
+    public var holderCount: Int = 1
     /// The number of waiters. Contenders that hold the lock alongside ``holder`` are not counted.
     public var waiting: Int
 
@@ -98,6 +102,17 @@ public struct LockSummary: Hashable, Sendable {
         self.path = path
         self.holder = holder
         self.waiting = waiting
+    }
+
+    // A summary that a test creates without a count must equal the one that `locks(under:)` returns.
+    public static func == (lhs: LockSummary, rhs: LockSummary) -> Bool {
+        lhs.path == rhs.path && lhs.holder == rhs.holder && lhs.waiting == rhs.waiting
+    }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(path)
+        hasher.combine(holder)
+        hasher.combine(waiting)
     }
 }
 
