@@ -36,7 +36,10 @@ struct ConnectString: Hashable, Sendable {
         if text.contains("://") {
             throw invalid("remove the scheme from '\(text.printable)': use host:port,host:port/chroot")
         }
-        if text.contains(";") { throw invalid("separate hosts with ',' in '\(text.printable)'") }
+        if text.contains(";") {
+            let first = text.prefix { !";,/".contains($0) }.trimmed
+            throw invalid(Self.colonProblem(in: first) ?? "separate hosts with ',' in '\(text.printable)'")
+        }
 
         let slash = text.utf8.firstIndex(of: UInt8(ascii: "/")) ?? text.endIndex
         servers = []
@@ -61,7 +64,21 @@ struct ConnectString: Hashable, Sendable {
 
     private struct ValidationError: Error { var reason: String }
 
+    /// Explains the mistake if a server has more than one colon outside brackets.
+    private static func colonProblem(in item: Substring) -> String? {
+        let rest = item.hasPrefix("[") ? item.drop { $0 != "]" } : item
+        let fields = rest.split(separator: ":", omittingEmptySubsequences: false)
+        guard fields.count > 2 else { return nil }
+        let shown = String(item).printable
+        if fields[0].allSatisfy(\.isHexDigit), fields.count >= 8 || fields.dropLast().dropFirst().contains("") {
+            return "write an IPv6 address in brackets before its port, as in '[::1]:2181', instead of '\(shown)'"
+        }
+        return "more than one ':' in '\(shown)': use host:port with the server's clientPort, usually 2181. "
+            + "Clients cannot use the quorum and election ports of a member list, such as host:2888:3888"
+    }
+
     private static func server(_ item: Substring) -> Result<Server, ValidationError> {
+        if let problem = colonProblem(in: item) { return .failure(ValidationError(reason: problem)) }
         guard let colon = item.lastIndex(of: ":"), !item.hasSuffix("]") else {
             let part = item.allSatisfy(\.isASCIIDigit) ? "host" : "port"
             return .failure(ValidationError(reason: "missing \(part) in '\(String(item).printable)': use host:port"))
@@ -79,8 +96,6 @@ struct ConnectString: Hashable, Sendable {
                 return .failure(ValidationError(reason: "missing ']' in '\(String(item).printable)'"))
             }
             host = host.dropFirst().dropLast()
-        } else if host.contains(":") {
-            return .failure(ValidationError(reason: "write an IPv6 address in brackets: '[\(host)]:\(port)'"))
         }
         guard !host.isEmpty else {
             return .failure(ValidationError(reason: "missing host in '\(String(item).printable)'"))
