@@ -52,6 +52,17 @@ import Testing
         #expect(verdict(400, server(tick: 200)).contains("lower tickTime"))
     }
 
+    @Test func tickAboveAQuarterOfTheLongestTimeoutCanOnlyBeLowered() {
+        let check = TimeoutCheck(servers: [server(tick: 151, 302...302)])
+        let all = check.findings + [check.finding(configuredTick: .seconds(1))]
+        #expect(all.count == 3)
+        for text in all.map(\.text) {
+            #expect(text.contains("lower tickTime on all members, because clients can request"), "\(text)")
+            #expect(!text.contains("604") && !text.contains("--tick-time"), "\(text)")
+        }
+        #expect(findings(server(tick: 150)).contains("use at least 600s"))
+    }
+
     @Test func unknownTickIsNeitherApprovedNorGivenARecommendation() {
         for text in [verdict(30, server(4...60)), verdict(5, server(4...60)), verdict(30, server(tick: 2), server())] {
             #expect(text.hasPrefix("hmm") && text.contains("tick is unknown") && !text.contains("--session-timeout"))

@@ -212,14 +212,19 @@ extension ZooKeeperClient {
         /// Returns a warning if the negotiated session timeout may be shorter than four ticks.
         func warning(forNegotiatedTimeout agreed: Duration) -> String? {
             let risk = "Leases need four ticks; with fewer, two clients can hold a lock at the same time."
+            func remedy(_ settings: String, atLeast needed: Duration) -> String {
+                needed <= Self.sessionTimeouts.upperBound
+                    ? "Set \(settings) to at least \(needed)"
+                    : "A client can request at most 10 minutes, so lower the servers' tickTime"
+            }
             if let tickTime {
                 guard agreed / 4 < tickTime else { return nil }
-                return "the session timeout is shorter than four ticks. \(risk) Set sessionTimeout, and the servers' "
-                    + "maxSessionTimeout, to at least \(tickTime.bounded * 4)."
+                return "the session timeout is shorter than four ticks. \(risk) "
+                    + "\(remedy("sessionTimeout, and the servers' maxSessionTimeout,", atLeast: tickTime.bounded * 4))."
             }
             guard agreed > sessionTimeout else { return nil }
-            return "the servers raised the session timeout, probably to their minimum of two ticks. \(risk) Set "
-                + "sessionTimeout to at least \(agreed * 2), or set tickTime if the servers' tick is shorter."
+            return "the servers raised the session timeout, probably to their minimum of two ticks. \(risk) "
+                + "\(remedy("sessionTimeout", atLeast: agreed * 2)), or set tickTime if the servers' tick is shorter."
         }
 
         func emptyLoginError(_ credential: Credential) -> ZooKeeperError? {

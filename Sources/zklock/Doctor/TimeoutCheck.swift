@@ -35,7 +35,9 @@ struct TimeoutCheck {
                 .warning(
                     text,
                     "the library's default session timeout of \(Self.libraryDefault.brief) is less than 4 "
-                        + "ticks: use at least \(Self.argument(tick * 4)) in every client, or lower tickTime on all members"
+                        + "ticks: "
+                        + (Self.advice(ifUnusableTick: tick)
+                            ?? "use at least \(Self.argument(tick * 4)) in every client, or lower tickTime on all members")
                 ))
         } else {
             findings.append(.ok(text))
@@ -56,7 +58,17 @@ struct TimeoutCheck {
         guard let tick = server.tick, timeouts.upperBound < tick * 4 else { return nil }
         return .failure(
             "\(server.name) has a maximum session timeout of \(timeouts.upperBound.brief), which is less than 4 ticks",
-            "raise its maxSessionTimeout to at least \(setting(tick * 4)), or lower its tickTime")
+            advice(ifUnusableTick: tick)
+                ?? "raise its maxSessionTimeout to at least \(setting(tick * 4)), or lower its tickTime")
+    }
+
+    private static let longestRequest: Duration = ConnectionOptions.sessionTimeouts.upperBound
+    private static let lowerTickTime: String =
+        "lower tickTime on all members, because clients can request a session timeout of at most \(longestRequest.brief)"
+
+    /// Returns the only remedy if no client can request a session timeout of four ticks.
+    private static func advice(ifUnusableTick tick: Duration) -> String? {
+        tick * 4 > longestRequest ? lowerTickTime : nil
     }
 
     /// Checks the tick that the client was configured with.
@@ -76,7 +88,7 @@ struct TimeoutCheck {
     }
 
     static func advice(toUseTick tick: Duration) -> String {
-        "use --tick-time \(setting(tick))ms, and set the same tickTime in applications"
+        advice(ifUnusableTick: tick) ?? "use --tick-time \(setting(tick))ms, and set the same tickTime in applications"
     }
 
     private var inferredTickAdvice: String {
@@ -113,7 +125,7 @@ struct TimeoutCheck {
                 "\(text): less than the 6 ticks that clients of an observer need if it uses observerMasterPort",
                 advice(toUse: tick * 6))
         }
-        if granted > ConnectionOptions.sessionTimeouts.upperBound {
+        if granted > Self.longestRequest {
             return .warning(
                 "\(text): a crashed holder's locks stay held for that long",
                 "lower the servers' minSessionTimeout, which is in milliseconds")
@@ -122,10 +134,7 @@ struct TimeoutCheck {
     }
 
     func advice(toUse timeout: Duration, inApplications: Bool = true) -> String {
-        let longest = ConnectionOptions.sessionTimeouts.upperBound
-        guard timeout <= longest else {
-            return "lower tickTime on all members: clients can request a session timeout of at most \(longest.brief)"
-        }
+        guard timeout <= Self.longestRequest else { return Self.lowerTickTime }
         let use =
             "use --session-timeout \(Self.argument(timeout)) or more"
             + (inApplications

@@ -32,4 +32,12 @@ import ZooKeeperTestKit
         await flushLog()
         #expect(!lines.all.contains { $0.contains("maxSessionTimeout") })
     }
+
+    @Test(arguments: [nil, Duration.seconds(151)])
+    func warningNeverSuggestsATimeoutThatNoClientCanRequest(tickTime: Duration?) throws {
+        var configuration = ZooKeeperClient.Configuration(servers: "zk1:2181", behaviorVersion: .v1)
+        configuration.tickTime = tickTime
+        let warning = try #require(configuration.warning(forNegotiatedTimeout: .seconds(302)))
+        #expect(warning.contains("lower the servers' tickTime") && !warning.contains("604"), "\(warning)")
+    }
 }
