@@ -56,7 +56,7 @@ import ZooKeeperTestKit
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration).run([
                 "run", "/a/x", "--", "sh", "-c",
-                "echo $ZKLOCK_PATH; echo $ZKLOCK_NODE; echo $ZKLOCK_TOKEN; ps -o pgid= $$ | tr -d ' '; echo $$",
+                "echo $ZKLOCK_PATH; echo $ZKLOCK_NODE; echo $ZKLOCK_TOKEN; cut -d ' ' -f 5 /proc/$$/stat; echo $$",
             ])
             let lines = ended.output.split(separator: "\n")
             try #require(lines.count == 5, "\(ended.output) \(ended.error)")
