@@ -27,7 +27,8 @@ extension ProcessTurns {
             }
         }
 
-        /// This is lower than for a queue of znodes, because the tasks of other processes cannot be counted.
+        /// The number of waiting tasks in this process from which the lock counts as crowded. It is lower than the threshold
+        /// for a queue of znodes, because each other process shows only one znode, however many of its tasks wait.
         static let crowdSize: Int = 2
 
         private let wait = Locked(WaitState<Outcome>())

@@ -34,7 +34,8 @@ struct AdmissionDemand: Sendable {
     var avoidsLongQueue = false
     /// Whether the call usually ends with another holder's result, so that one waiter in the queue is enough.
     var sharesResult = false
-    /// The hash of each queue's path. A collision only makes two locks share their lines.
+    /// The hash of each queue's path. If two paths collide, the client counts and orders their calls as if they were for
+    /// one lock. That can delay a call, but does not affect exclusion, which the servers' queues decide.
     var locks = InlineBag<Int>()
     /// The total size of the call's ephemeral znodes; see `Session.ephemeralSize(of:)`.
     var bytes: Int
