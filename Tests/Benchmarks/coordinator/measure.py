@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import os
+import random
 import re
 import sys
 import time
@@ -410,6 +411,8 @@ class Bench:
         """All contenders at a time, since what takes time is that their servers wait."""
         pairs, answers = {}, {}
         sidecars = contextlib.ExitStack()
+        # The previous round ended on a tick of the server, so the sessions would always start at the same phase of one.
+        time.sleep(random.uniform(0, CRASH_TIMEOUT_MS / 2000))
         try:
             for entry in self.able(workload):
                 path = f"/bench/{entry.name}/W7-{number}"
@@ -423,6 +426,8 @@ class Bench:
                     self.fails(workload, entry, problem)
             # All of them stand in their queues.
             time.sleep(1)
+            # A session timeout spans a whole number of ticks, and of the intervals in which the clients send heartbeats.
+            time.sleep(random.uniform(0, CRASH_TIMEOUT_MS / 1000))
             killed = {}
             for name, (entry, holder, waiter) in pairs.items():
                 if waiter.has_answer(0):

@@ -3,6 +3,7 @@
 import json
 import os
 import platform
+import statistics
 
 from . import contenders, figures, targets, warmup
 
@@ -26,6 +27,9 @@ def summarise(bench, workloads):
                 "median": figures.median(per_round[name].values()),
                 "rounds": per_round[name],
             }
+            if workload.kind == "crash":
+                values = per_round[name].values()
+                row["mean"], row["range"] = statistics.fmean(values), (min(values), max(values))
             if times:
                 row["p50_us"] = figures.median(times) / 1e3
                 row["p99_us"] = figures.quantile(times, 0.99) / 1e3
@@ -91,6 +95,8 @@ def table(summary, checks):
                 f"  {name:16}{_number(row['median']):>11}{_number(row.get('p99_us')):>11}   {spread:26}{target:>9}{verdict}".rstrip()
             )
             notes = [f"{_number(value)} {unit}" for unit, value in row.get("also", {}).items() if value]
+            if "mean" in row:
+                notes.append(f"mean {row['mean']:.3f}, from {row['range'][0]:.3f} to {row['range'][1]:.3f} in {len(row['rounds'])} rounds")
             if "median_with_tail" in row:
                 notes.append(f"{_number(row['median_with_tail'])} {workload['unit']} with the slowest tenth, as in the ratio")
             if row.get("most_grants", 0) > 0 and "fewest_grants" in row:

@@ -177,7 +177,7 @@ ALL = [
     ),
     Workload(
         "W7", "W7", "W7 from kill -9 of the holder to the next grant, with a session or lease of 4 s",
-        {}, lambda answer: answer["seconds"], "s", (5, 1), kind="crash", timeout=30,
+        {}, lambda answer: answer["seconds"], "s", (40, 1), kind="crash", timeout=30,
     ),
     Workload(
         "W8-1", "W8", "W8 traffic for each acquire and release of a free lock",
