@@ -18,7 +18,7 @@ struct Zklock: ParsableCommand {
               zklock elect /services/importer -- ./importer
               zklock ls /locks
               zklock watch /locks/deploy
-              zklock wait --timeout 10m /locks/migration
+              zklock wait --timeout 10m /locks/backup
               zklock job show /jobs/nightly
               zklock result show /payments/order-17
               zklock revoke /locks/deploy --reason "hotfix" --wait 30s

@@ -13,6 +13,9 @@ struct WaitCommand: AsyncParsableCommand {
             contenders. Another client may have acquired the lock again by the time it exits. To run a command while \
             holding the lock, use `zklock run`.
 
+            A lock is also free before its work has begun, and after that work has failed. To start a server after a \
+            migration, run the migration itself with `zklock run`.
+
             If an enclosing `zklock run` prevents the lock from becoming free, a wait without --timeout fails with \
             status 125.
 
@@ -20,7 +23,7 @@ struct WaitCommand: AsyncParsableCommand {
             determined, 64 for a usage error.
 
             Examples:
-              zklock wait --timeout 10m /locks/migration && ./start-server
+              zklock wait --timeout 10m /locks/backup && echo "No backup is running."
             """)
 
     @OptionGroup var connection: ConnectionOptions
