@@ -40,6 +40,18 @@ import Testing
         #expect(Set(threads.all).count == 1)
     }
 
+    /// Each reading is a system call, and two of them take as long as an ordinary cancellation.
+    @Test func cpuTimeIsReadAtMostOnceAMillisecond() async {
+        let (readings, allQueued) = (Counter(), Latch())
+        let cancellations = BodyCancellations(checkInterval: .seconds(600)) { .microseconds(readings.add()) }
+        let start = Uptime.now
+        cancellations.deliver { allQueued.wait() }
+        for _ in 0..<10_000 { cancellations.deliver {} }
+        allQueued.open()
+        await cancellations.waitUntilDelivered()
+        #expect(.milliseconds(readings.value - 1) <= Uptime.now - start)
+    }
+
     /// A blocked handler also blocks the pool thread of its task, so the handlers must not depend on a task to resume.
     @Test func blockedHandlersDoNotPreventOtherCancellations() async {
         let (entered, seenOnReturn, allEntered) = (Counter(), Recorder<Int>(), Latch())

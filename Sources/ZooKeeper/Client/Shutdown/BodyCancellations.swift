@@ -28,10 +28,18 @@ package final class BodyCancellations: Sendable {
 
     private let state = PthreadLocked(State())
     private let checkInterval: Duration
+    private let cpuTime: @Sendable () -> Duration
 
-    /// - Parameter checkInterval: How long tasks may stay in the queue before more threads are started. It must
-    ///   exceed the scheduler's usual delay on a busy machine, which would look like a blocked handler.
-    init(checkInterval: Duration = .milliseconds(10)) { self.checkInterval = checkInterval }
+    /// - Parameters:
+    ///   - checkInterval: How long tasks may stay in the queue before more threads are started. It must
+    ///     exceed the scheduler's usual delay on a busy machine, which would look like a blocked handler.
+    ///   - cpuTime: Returns the CPU time that the calling thread has used.
+    init(
+        checkInterval: Duration = .milliseconds(10),
+        cpuTime: @escaping @Sendable () -> Duration = { DetachedThread.cpuTime }
+    ) {
+        (self.checkInterval, self.cpuTime) = (checkInterval, cpuTime)
+    }
 
     func setStopMargin(_ margin: Duration) { state.withLock { $0.pace.stopMargin = margin } }
 
@@ -69,15 +77,18 @@ package final class BodyCancellations: Sendable {
     }
 
     private func work() {
+        var reading = (at: Uptime.now, cpuTime: cpuTime())
         while let job = takeNext() {
-            let start = DetachedThread.cpuTime
             switch job {
             case .cancel(let task): task.cancel()
             case .notify(let notify): notify()
             }
-            let cpuTime = DetachedThread.cpuTime - start
+            // Each reading is a system call, so quick jobs share one. It lags by only a tenth of the check's interval.
+            let previous = reading.cpuTime
+            if Uptime.now - reading.at >= .milliseconds(1) { reading = (.now, cpuTime()) }
+            let used = reading.cpuTime - previous
             let delivered = state.withLock { state in
-                state.pace.finished = (state.pace.finished.count + 1, state.pace.finished.cpuTime + cpuTime)
+                state.pace.finished = (state.pace.finished.count + 1, state.pace.finished.cpuTime + used)
                 state.pendingCount -= 1
                 return state.pendingCount == 0 ? state.delivered.take() : nil
             }
