@@ -37,8 +37,8 @@ struct ConnectString: Hashable, Sendable {
             throw invalid("remove the scheme from '\(text.printable)': use host:port,host:port/chroot")
         }
         if text.contains(";") {
-            let first = text.prefix { !";,/".contains($0) }.trimmed
-            throw invalid(Self.colonProblem(in: first) ?? "separate hosts with ',' in '\(text.printable)'")
+            let items = text.prefix { $0 != "/" }.split { ";, ".contains($0) }
+            throw invalid(items.compactMap(Self.colonProblem).first ?? "separate hosts with ',' in '\(text.printable)'")
         }
 
         let slash = text.utf8.firstIndex(of: UInt8(ascii: "/")) ?? text.endIndex
@@ -73,8 +73,9 @@ struct ConnectString: Hashable, Sendable {
         if fields[0].allSatisfy(\.isHexDigit), fields.count >= 8 || fields.dropLast().dropFirst().contains("") {
             return "write an IPv6 address in brackets before its port, as in '[::1]:2181', instead of '\(shown)'"
         }
-        return "more than one ':' in '\(shown)': use host:port with the server's clientPort, usually 2181. "
-            + "Clients cannot use the quorum and election ports of a member list, such as host:2888:3888"
+        let isMember = fields[1...2].allSatisfy { UInt16($0) != nil }
+        return "more than one ':' in '\(shown)': use host:port,host:port/chroot"
+            + (isMember ? " with each server's clientPort, not its quorum and election ports" : "")
     }
 
     private static func server(_ item: Substring) -> Result<Server, ValidationError> {
