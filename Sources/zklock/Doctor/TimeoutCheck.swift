@@ -66,7 +66,7 @@ struct TimeoutCheck {
     private static let lowerTickTime: String =
         "lower tickTime on all members, because clients can request a session timeout of at most \(longestRequest.brief)"
 
-    /// Returns the only remedy if no client can request a session timeout of four ticks.
+    /// Returns the advice to lower the tick if no client can request a session timeout of four ticks.
     private static func advice(ifUnusableTick tick: Duration) -> String? {
         tick * 4 > longestRequest ? lowerTickTime : nil
     }

@@ -92,7 +92,8 @@ public struct LockSummary: Hashable, Sendable {
     public var holder: QueueEntry
     /// The number of holders, including ``holder``. Only read locks and semaphores can have more than one.
     ///
-    /// Comparisons of two summaries ignore this property.
+    /// A [reservation of permits](<doc:Semaphores#Reducing-the-number-of-permits>) counts as a holder, as it does in
+    /// ``QueueSnapshot/holders``. Comparisons of two summaries ignore this property.
     public var holderCount: Int = 1
     /// The number of waiters. Contenders that hold the lock alongside ``holder`` are not counted.
     public var waiting: Int
