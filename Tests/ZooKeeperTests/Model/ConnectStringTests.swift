@@ -63,6 +63,7 @@ import ZooKeeperTestKit
         let error = #expect(throws: ZooKeeperError.self) { try ConnectString(text) }
         #expect(error?.code == .invalidConnectString)
         #expect(error?.detail.contains(reason) == true, "\(error?.detail ?? "")")
+        #expect(error?.detail.contains("quorum") == text.contains(":2888:3888"), "\(error?.detail ?? "")")
     }
 
     /// The error may end up in a log.

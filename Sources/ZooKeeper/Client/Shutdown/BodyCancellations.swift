@@ -83,7 +83,7 @@ package final class BodyCancellations: Sendable {
             case .cancel(let task): task.cancel()
             case .notify(let notify): notify()
             }
-            // Each reading is a system call, so quick jobs share one. It lags by only a tenth of the check's interval.
+            // Each reading is a system call, so quick jobs share one. Each thread's total lags by up to 1 ms.
             let previous = reading.cpuTime
             if Uptime.now - reading.at >= .milliseconds(1) { reading = (.now, cpuTime()) }
             let used = reading.cpuTime - previous
