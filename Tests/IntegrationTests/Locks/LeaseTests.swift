@@ -319,8 +319,8 @@ import ZooKeeperTestKit
                 try await ZooKeeperClient.with(configuration) { client in
                     _ = await #expect(throws: LockError.self) {
                         try await client.lock("/lock").withLock { lease in
-                            try await admin.delete(lease.node)
-                            // An unstructured task ignores the cancellation.
+                            // Unstructured tasks ignore the cancellation, which can arrive before the delete's response.
+                            try await Task { try await admin.delete(lease.node) }.value
                             _ = try await Task { try await lines.line(containing: "ignores its cancellation") }.value
                         }
                     }
