@@ -219,7 +219,9 @@ def main():
             except (ContenderFailed, measure.Failed) as problem:
                 sys.exit(f"the measurement failed: {problem}")
         warm_up = None
-        if not options.counters:
+        # The time after a crash depends on the servers' timers, not on their speed.
+        only_crashes = not options.overload and all(workload.kind == "crash" for workload in options.workloads)
+        if not options.counters and not only_crashes:
             warm_up = bench.warm_up()
             began = time.monotonic()
         if options.overload:
