@@ -65,11 +65,21 @@ extension Footprint {
                 let ended = try await zklock(options, command) { _ in
                     try await inspect()
                     if outcome == .loss { return try await breakLock() }
-                    if outcome == .timeout { try await check(options + " --timeout 200ms -- true", status: 124) }
+                    if outcome == .timeout { try await timeOut(options) }
                     _ = write(descriptor, outcome == .error ? "1\n" : "0\n", 2)
                 }
                 try #require(ended.status == (outcome == .loss ? 123 : outcome == .error ? 1 : 0), "\(ended)")
             }
+        }
+
+        /// The timeout includes the time to connect, so a busy machine can need a longer one to reach the queue.
+        private func timeOut(_ options: String) async throws {
+            for timeout in ["200ms", "2s"] {
+                let ended = try await zklock(options + " --timeout \(timeout) -- true")
+                if ended.status == 124 { return }
+                try #require(ended.status == 125, "\(options): \(ended)")
+            }
+            try await check(options + " --timeout 30s -- true", status: 124)
         }
 
         private func breakLock() async throws {
