@@ -16,11 +16,9 @@ class Builder:
 
     def __init__(self, folder: Path, targets: list[str], skips_build: bool) -> None:
         """Builds `targets` with SwiftPM, unless `skips_build`. The additional modules can import these and their dependencies."""
-        # The second variable adds the slow test targets to the manifest, whose options `compile` needs.
-        environment = {**os.environ, "SWIFT_DETERMINISTIC_HASHING": "1", "ZOOKEEPER_LOCKS_TESTS": "all"}
-        for target in [] if skips_build else targets:
-            command = ["swift", "build", "--quiet", "--build-system", "native", "--target", target]
-            subprocess.run(command, cwd=ROOT, env=environment, check=True)
+        self.skips_build: bool = skips_build
+        for target in targets:
+            self._build("--target", target)
         plan = json.loads((DEBUG / "description.json").read_text())
         self.commands = {
             command["moduleName"]: command
@@ -33,6 +31,21 @@ class Builder:
         self.library_state = "".join(f"{path} {path.stat().st_mtime_ns}\n" for path in self.libraries)
         self.states: dict[str, str] = {}
         folder.mkdir(parents=True, exist_ok=True)
+
+    def add_executable(self, product: str) -> None:
+        """Links to one of the package's current executables from the folder, where the tests look for it."""
+        self._build("--product", product)
+        link: Path = self.folder / product
+        link.unlink(missing_ok=True)
+        link.symlink_to(DEBUG / product)
+
+    def _build(self, *selection: str) -> None:
+        if self.skips_build:
+            return
+        # The second variable adds the slow test targets to the manifest, whose options `compile` needs.
+        environment = {**os.environ, "SWIFT_DETERMINISTIC_HASHING": "1", "ZOOKEEPER_LOCKS_TESTS": "all"}
+        command = ["swift", "build", "--quiet", "--build-system", "native", *selection]
+        subprocess.run(command, cwd=ROOT, env=environment, check=True)
 
     def _objects(self, module: str) -> list[Path]:
         if module in self.commands:
