@@ -45,6 +45,7 @@ extension Session {
             if let onIdentity, self.id != id, let identity = transport.network?.identity {
                 onIdentity(SessionRecord(identity: identity, timeout: timeout))
             }
+            catchUpIfNeeded()
             guard let epoch = markConnected(id: id, timeout: timeout, server: server) else { return }
             notify(.connected(epoch: epoch))
             delegate?.sessionDidGainCapacity(self)

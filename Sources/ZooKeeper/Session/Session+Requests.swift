@@ -278,7 +278,7 @@ extension Session {
         let now = Uptime.now
         var completion: RequestTable.Completion?
         var followers: [WatchTable.ResponseHandler] = []
-        var resumesSending = false
+        var (resumesSending, mayBeStale) = (false, false)
         defer { if resumesSending { resumeSending() } }
         let completed = core.withLock { core -> RequestTable.Details? in
             defer {
@@ -290,6 +290,7 @@ extension Session {
             let removed = core.requests.remove(id, completion: &completion)
             if isEvent ? failure != .connectionLost : core.requests.count == 0 { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
+            mayBeStale = core.freshness.recordResult(of: details, failure: failure)
             if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
             if completion != nil, failure.map(\.isServerResponse) ?? true {
                 core.lease.recordResponse(
@@ -304,6 +305,7 @@ extension Session {
         guard let details = completed else { return }
         metrics?.recordRequest(isWrite: details.isWrite, duration: now - details.start)
         switch result {
+        case _ where mayBeStale: completion?(.failure(RequestFailure(.throttled)))
         case .success(let reply): completion?(.success(reply))
         case .failure(let error): completeFailedRequest(error, details, completion)
         }

@@ -100,7 +100,11 @@ extension Session {
 
     /// Handles a watch event from the transport.
     package func fired(_ id: WatchID, _ kind: WatchEvent.Kind) {
-        guard let subscribers = core.withLock({ $0.watches.fired(id) }) else { return }
+        let subscribers = core.withLock { core in
+            if core.freshness == .current { core.freshness = .behindEvent }
+            return core.watches.fired(id)
+        }
+        guard let subscribers else { return }
         let notification = WatchNotification(kind: kind, name: subscribers.name)
         subscribers.first?.notify(.success(notification))
         for handler in subscribers.others { handler.notify(.success(notification)) }

@@ -54,6 +54,7 @@ package final class Session: Sendable {
         var mayFillWindow = false
         var lease: LeaseRenewal
         var silence: SilenceClock
+        var freshness: Freshness = .current
         var shutdown: Shutdown?
         var ephemerals: EphemeralLedger
         var audit = AuditState()

@@ -1,0 +1,41 @@
+import _ZooKeeperMutex
+
+/// Keeps responses from being older than a watch event of an earlier connection; see I6 in `PROTOCOL.md`.
+///
+/// A server accepts a session once it has reached the zxid of the client's latest response. An event carries no zxid.
+extension Session {
+    enum Freshness {
+        case current
+        /// A watch event has arrived since the latest response.
+        case behindEvent
+        /// The session has reconnected in that state, and its quorum write has not completed yet.
+        case catchingUp
+
+        /// Records a result, and returns whether it may be stale. Only a read that has overtaken the write can be.
+        mutating func recordResult(of request: RequestTable.Details, failure: ZooKeeperError.Code?) -> Bool {
+            // A credential has no size. Its response has no zxid, and neither has that of a follower's own ACL check.
+            guard self != .current, request.size > 0, failure?.isServerResponse != false else { return false }
+            if self == .behindEvent, failure != .notAuthorized { self = .current }
+            return self == .catchingUp && !request.isWrite
+        }
+    }
+
+    /// Call this on each new connection, before the parked requests are sent. The server holds them behind the write.
+    func catchUpIfNeeded() {
+        guard core.withLock(\.freshness) != .current else { return }
+        core.withLock { $0.freshness = .catchingUp }
+        sendCatchUpWrite()
+    }
+
+    /// A quorum agrees on a failed check too, so this needs neither a permission nor an existing chroot.
+    private func sendCatchUpWrite() {
+        submitWithoutParking(.commit([.check(.root, version: nil)]), within: timeout) { [reference] result in
+            guard case .failure(let failure) = result, failure.code.isTransient else {
+                reference.session?.core.withLock { $0.freshness = .current }
+                return
+            }
+            guard failure.code != .connectionLost else { return }
+            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { reference.session?.sendCatchUpWrite() }
+        }
+    }
+}
