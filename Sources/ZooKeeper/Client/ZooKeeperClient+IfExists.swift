@@ -70,7 +70,7 @@ extension ZooKeeperClient {
     ///   `dataTooLarge`, `invalidArgument` for a sequential mode, or one of the errors common to all requests (see
     ///   ``ZooKeeperClient``). If `outcomeIsUnknown` is set, this call or another one may have created the znode, so a
     ///   retry can return `false` even though you created it. If you need to know which client created the znode, store
-    ///   unique data in it and read that back.
+    ///   unique data in it, call ``sync(_:)``, and read that data back.
     @discardableResult
     public func createIfMissing(
         _ path: NodePath,

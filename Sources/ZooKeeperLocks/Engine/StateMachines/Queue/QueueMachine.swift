@@ -234,7 +234,10 @@ struct QueueMachine: Sendable {
             actions.append(.verify(own, step: step))
         case .recover:
             phase = .recovering(flushed: nil, listed: nil)
-            actions += [.flush(step: step), .list(step: step)]
+            // The entry's read of the parent may have gone to a server that had not applied the create yet.
+            parentPermits = nil
+            actions.append(.flush(step: step))
+            list()
         case .adopt(let name, let queue):
             phase = .adopting(name: name, queue: queue)
             actions.append(.readNode(name, step: step))

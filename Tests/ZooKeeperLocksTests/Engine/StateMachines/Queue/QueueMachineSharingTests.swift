@@ -58,6 +58,24 @@ import ZooKeeper
         #expect(!harness.isGranted)
     }
 
+    /// The entry's own read can be sent after a reconnect, to a server that has not applied a change of the total yet.
+    @Test func permitCountIsReadAgainAfterALostCreateResponse() {
+        var harness = Harness()
+        harness.machine = QueueMachine(onlyIfAvailable: false, policy: policy)
+        harness.enter()
+        harness.create(.failure(Harness.unknown))
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil, permits: 2))))
+        #expect(harness.list(.success([])) == [.flush(step: 2), .readParent(step: 2), .list(step: 2)])
+        let own = name(5, single, isOwn: true)
+        harness.send(.flushed(step: 2, .success(())))
+        if harness.actions.contains(.readParent(step: 2)) {
+            harness.send(.parentRead(step: 2, .success(.ours(lastHead: nil, permits: 1))))
+        }
+        harness.list(.success([name(4, single), own]))
+        #expect(harness.send(.nodeRead(step: 3, .success((1005, true)))) == [.delete(own)])
+        #expect(!harness.isGranted)
+    }
+
     @Test func firstWaiterSetsChildWatch() {
         let holders = [name(1, single), name(2, single)]
         var harness = entered(policy, behind: holders)
