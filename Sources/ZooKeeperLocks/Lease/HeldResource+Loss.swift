@@ -2,25 +2,27 @@ import ZooKeeper
 
 /// What to do when a resource is lost.
 struct LossHandler: Sendable {
-    /// Cancels a body. It must follow the rules of ``TimerThread/leaseDeadlines``.
+    /// Cancels a body. It can be called twice, and must follow the rules of ``TimerThread/leaseDeadlines``.
     var stop: (@Sendable (LossReason) -> Void)?
     /// Does any other work, possibly much later.
     var notify: (@Sendable (LossReason) -> Void)?
 }
 
 /// The first step of a loss, which ends the holder's event streams and cancels its bodies.
-struct HolderStop<Event: HoldEvent>: Sendable {
+struct HolderStop: Sendable {
     let reason: LossReason
-    let streams: [HoldState<Event>.Stream]
+    let streamKeys: [Int]
     let handlers: [@Sendable (LossReason) -> Void]
 
-    func perform() {
-        // Notify the streams first, because a body may be waiting for this event.
-        for stream in streams {
-            stream.yield(.lost(reason))
-            stream.finish()
-        }
-        for handler in handlers { handler(reason) }
+    /// Cancels the bodies after `endStream` has run for each stream, or after 10 ms if it blocks. Resuming a stream's
+    /// reader can block indefinitely at a thread limit.
+    func perform(endStream: (Int) -> Void) {
+        let cancel: @Sendable () -> Void = { for handler in handlers { handler(reason) } }
+        guard !streamKeys.isEmpty else { return cancel() }
+        let timer = TimerThread.leaseDeadlines.schedule(atUptime: .now + .milliseconds(10), cancel)
+        streamKeys.forEach(endStream)
+        TimerThread.leaseDeadlines.cancel(timer)
+        cancel()
     }
 }
 
@@ -64,7 +66,15 @@ extension HeldResource {
         client.bodyCancellations.deliver { [self] in stopHolder() }
     }
 
-    private func stopHolder() { withHoldState { $0.takeStop() }?.perform() }
+    private func stopHolder() { withHoldState { $0.takeStop() }?.perform(endStream: endStream) }
+
+    /// Finishes a stream with the events of a loss, if there was one. The cancellation of its reader calls this too, and
+    /// so cannot overtake those events.
+    func endStream(_ key: Int) {
+        guard let (stream, events) = withHoldState({ $0.removeStream(key) }) else { return }
+        for event in events { stream.yield(event) }
+        stream.finish()
+    }
 
     /// Performs the steps of a recorded loss that no other thread has begun.
     ///

@@ -62,7 +62,7 @@ extension HeldResource {
             continuation.finish()
             return stream
         }
-        continuation.onTermination = { [weak self] _ in _ = self?.withHoldState { $0.removeStream(key) } }
+        continuation.onTermination = { [weak self] _ in self?.endStream(key) }
         return stream
     }
 

@@ -10,6 +10,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     typealias Stream = AsyncStream<Event>.Continuation
 
     private(set) var loss: LossReason?
+    /// The events that precede that of the loss, and are delivered with it.
+    var lossCause: [Event] = []
     private(set) var isReleased = false
     /// The steps of a loss that no thread has begun yet.
     private var pending: (stop: Bool, report: Bool) = (false, false)
@@ -52,7 +54,10 @@ struct HoldState<Event: HoldEvent>: Sendable {
         return lastKey
     }
 
-    mutating func removeStream(_ key: Int) -> Stream? { streams.removeValue(forKey: key) }
+    /// Removes a stream, and returns it with the events that it must still receive.
+    mutating func removeStream(_ key: Int) -> (stream: Stream, events: [Event])? {
+        streams.removeValue(forKey: key).map { ($0, loss.map { lossCause + [.lost($0)] } ?? []) }
+    }
 
     /// Adds a loss handler. If the resource is already lost, the caller must call the handler itself.
     mutating func add(_ handler: LossHandler) -> (key: Int, loss: LossReason?) {
@@ -75,10 +80,10 @@ struct HoldState<Event: HoldEvent>: Sendable {
         releaseHandlers.firstIndex { $0.key == key }.map { releaseHandlers.remove(at: $0).handler }
     }
 
-    /// Stores `event` if it is sticky, and returns the streams to send it to.
+    /// Stores `event` if it is sticky, and returns the streams to send it to. A loss is their last event.
     mutating func record(_ event: Event) -> [Stream] {
         if event.isSticky { stickyStorage.wrappedValue = event }
-        return Array(streams.values)
+        return loss == nil ? Array(streams.values) : []
     }
 
     // MARK: End
@@ -94,11 +99,10 @@ struct HoldState<Event: HoldEvent>: Sendable {
     }
 
     /// Returns the step that stops the holder, to the first caller after a loss.
-    mutating func takeStop() -> HolderStop<Event>? {
+    mutating func takeStop() -> HolderStop? {
         guard let loss, exchange(&pending.stop, with: false) else { return nil }
-        defer { streams = [:] }
         return HolderStop(
-            reason: loss, streams: Array(streams.values), handlers: lossHandlers.entries.compactMap { $0.value.stop })
+            reason: loss, streamKeys: Array(streams.keys), handlers: lossHandlers.entries.compactMap { $0.value.stop })
     }
 
     /// Returns the step that reports the loss, to the first caller after it.
@@ -130,7 +134,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
         var release = Release(hasPendingLoss: pending.stop || pending.report)
         if !pending.report { release.hold = hold.take() }
         guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return release }
-        if !pending.stop { release.streams = Array(exchange(&streams, with: [:]).values) }
+        if loss == nil { release.streams = Array(exchange(&streams, with: [:]).values) }
         (release.timers, release.handlers) = (timers.map(\.id), releaseHandlers.map(\.handler))
         (timers, releaseHandlers) = ([], [])
         return release

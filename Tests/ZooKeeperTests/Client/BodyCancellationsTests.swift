@@ -40,6 +40,32 @@ import Testing
         #expect(Set(threads.all).count == 1)
     }
 
+    #if canImport(Glibc)
+    /// The first job waits for half of the stop margin, in case the shortage is brief. The rest is needed to stop.
+    @Test(.runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "a sanitizer needs threads of its own"))
+    func jobBehindABlockedSpareThreadDoesNotWaitForThreadsAgain() async {
+        await #expect(processExitsWith: .success) {
+            try #require(TimerThread.startIfPossible() && SpareThreads.startIfPossible())
+            try ThreadLimit.impose()
+            let shortWait = (0..<20).lazy.map { _ in
+                let (cancellations, hasBegun, mayEnd) = (BodyCancellations(), Latch(), Latch())
+                cancellations.deliver {
+                    hasBegun.open()
+                    mayEnd.wait()
+                }
+                hasBegun.wait()
+                defer { mayEnd.open() }
+                let start = Uptime.now
+                cancellations.deliver { hasBegun.open() }
+                hasBegun.wait()
+                return Uptime.now - start
+            }.contains { $0 < CancellationPace.longestMargin / 2 }
+            try ThreadLimit.lift()
+            #expect(shortWait)
+        }
+    }
+    #endif
+
     /// Each reading is a system call, and two of them take as long as an ordinary cancellation.
     @Test func cpuTimeIsReadAtMostOnceAMillisecond() async {
         let (readings, allQueued) = (Counter(), Latch())

@@ -20,6 +20,8 @@ package final class BodyCancellations: Sendable {
         /// The number of threads that the latest check has requested, and that have not been started yet.
         var wantedCount: Int = 0
         var awaitsSpareThread: Bool = false
+        /// The spare threads that have been requested and have not finished. While there is one, the shortage is not brief.
+        var spareCount: Int = 0
         var nextCheck: Uptime?
         /// The number of cancellations that have been announced but not yet delivered.
         var pendingCount = 0
@@ -152,11 +154,13 @@ package final class BodyCancellations: Sendable {
         state.withLock { state in
             // If Dispatch cannot start a worker for a cancelled task, it stalls that task for a second. After a brief
             // shortage, a later cancellation therefore stops the body sooner.
-            let isUrgent = Uptime.now - state.queuedSince >= state.pace.stopMargin / 2
+            let isUrgent = state.spareCount > 0 || Uptime.now - state.queuedSince >= state.pace.stopMargin / 2
             guard isUrgent, !exchange(&state.awaitsSpareThread, with: true) else { return state.pace.threadCount -= 1 }
+            state.spareCount += 1
             SpareThreads.run { [self] in
                 self.state.withLock { $0.awaitsSpareThread = false }
                 work()
+                self.state.withLock { $0.spareCount -= 1 }
             }
         }
     }

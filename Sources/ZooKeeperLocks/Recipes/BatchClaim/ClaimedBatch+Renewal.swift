@@ -80,7 +80,9 @@ extension ClaimedBatch {
             guard core.itemStates[index] == .held else { return (nil, false) }
             core.end(index, as: .lost(.nodeDeleted))
             core.heartbeatNodes[index] = nil
-            return (core.holdState.record(event), !core.holdsAnyItem && core.holdState.recordLoss(.nodeDeleted))
+            let isLast = !core.holdsAnyItem && core.holdState.recordLoss(.nodeDeleted)
+            if isLast { core.holdState.lossCause = [event] }
+            return (core.holdState.record(event), isLast)
         }
         guard let streams else { return }
         logLoss(of: [index], .nodeDeleted)
