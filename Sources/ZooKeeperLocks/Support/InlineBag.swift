@@ -1,4 +1,4 @@
-/// An unordered collection that stores up to three elements inline.
+/// A collection that stores up to three elements inline. They keep their order until one is removed.
 ///
 /// Most instances have one to three elements, for which an array would need a heap allocation with a capacity of four.
 struct InlineBag<Element> {

@@ -12,6 +12,7 @@ protocol ContenderMachine: Sendable {
     /// Empty between events. The driver can store an emptied result here, so that the next event reuses its capacity.
     var actions: [Action] { get set }
 
+    func hasWaited(inQueue queue: Int) -> Bool
     /// - Parameter leaseIsValid: Whether the session's lease has enough time left for a new grant.
     mutating func handle(_ event: Event, leaseIsValid: Bool) -> [Action]
 }

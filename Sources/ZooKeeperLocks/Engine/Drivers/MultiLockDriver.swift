@@ -87,6 +87,9 @@ final class MultiLockDriver: MachineDriver {
 }
 
 extension MultiLockMachine: ContenderMachine {
+    var hasWaited: Bool { !contendedQueues.isEmpty }
+    func hasWaited(inQueue queue: Int) -> Bool { contendedQueues.contains(queue) }
+
     var subscriptions: Subscriptions {
         Subscriptions(heartbeatNodes: .init(heartbeatNodes), isHeld: isHeld, predecessors: .init(awaited))
     }

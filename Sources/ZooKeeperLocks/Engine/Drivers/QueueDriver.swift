@@ -124,6 +124,8 @@ final class QueueDriver: MachineDriver {
 }
 
 extension QueueMachine: ContenderMachine {
+    func hasWaited(inQueue queue: Int) -> Bool { hasWaited }
+
     var subscriptions: Subscriptions {
         guard let node = heartbeatNode else { return Subscriptions(predecessors: .init(only: awaited)) }
         return Subscriptions(

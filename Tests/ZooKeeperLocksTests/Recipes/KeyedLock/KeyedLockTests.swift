@@ -230,6 +230,27 @@ import _ZooKeeperMutex
         }
     }
 
+    @Test(arguments: [false, true]) func onlyTheKeyThatHadToWaitKeepsItsPath(givesUp: Bool) async throws {
+        let ensemble = MemoryEnsemble.allowingLongSessions()
+        try await ensemble.with(InterceptedEnsemble.patient) { client in
+            let other = try await ensemble.connect(InterceptedEnsemble.patient)
+            let held = try await other.keyedLock("/keys").acquire("c")
+            let orders = try client.keyedLock("/keys")
+            let keys = try #require(client.keeper.currentSession).services.keys
+            let waiter = Task { try await orders.acquire(["a", "b", "c", "d", "e"]) }
+            try await waitUntil { client.currentSession?.watchBytes ?? 0 > 0 }
+            let start = Uptime.now
+            if givesUp { waiter.cancel() } else { await held.release() }
+            await (try? waiter.value)?.release()
+            // A cleanup at the time of the release deletes every path that is not being kept.
+            _ = keys.table.withLock { $0.takeCleanup(at: start) }
+            let kept = keys.table.withLock { $0.takeCleanup(at: nil) }
+            #expect(kept.deletions == [] && kept.inspections.allSatisfy { $0.path == held.path }, "\(kept)")
+            #expect(!kept.inspections.isEmpty || .now - start >= KeyTable.retention)
+            await other.close()
+        }
+    }
+
     @Test func keyWhosePathAnotherSessionDeletedCountsAsContended() async throws {
         try await MemoryEnsemble().with { client in
             let orders = try client.keyedLock("/orders")

@@ -79,8 +79,12 @@ extension MachineDriver {
     /// Starts the deletion of the key paths, after the contender's znodes have been deleted.
     func leaveKeys() {
         guard let parent = configuration.keyedParent, let (entry, ids) = withCore({ $0.keys.take() }) else { return }
-        let (session, keys, hasWaited) = (entry.session, entry.services.keys, hasWaited)
-        ids.forEach { keys.leave($0, hasWaited: hasWaited, in: session, of: client) }
+        let (session, keys) = (entry.session, entry.services.keys)
+        var queue = 0
+        ids.forEach { id in
+            keys.leave(id, hasWaited: withCore { $0.machine.hasWaited(inQueue: queue) }, in: session, of: client)
+            queue += 1
+        }
         keys.sweepIfDue(parent, in: session, requestTimeout: client.configuration.requestTimeout)
     }
 }

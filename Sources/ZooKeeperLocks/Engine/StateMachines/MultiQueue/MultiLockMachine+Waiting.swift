@@ -89,7 +89,7 @@ extension MultiLockMachine {
         }
         if queues[queue].heartbeatNode == nil { distantQueues.insert(queue) } else { distantQueues.remove(queue) }
         if queues[queue].exitReason != nil { failedQueue = min(queue, failedQueue ?? queue) }
-        if queues[queue].hasWaited { hasWaited = true }
+        if queues[queue].hasWaited { contendedQueues.insert(queue) }
     }
 
     private var isInQueues: Bool {
@@ -157,7 +157,7 @@ extension MultiLockMachine {
     }
 
     mutating func sessionEnded(_ code: ZooKeeperError.Code) {
-        (isConnected, hasWaited) = (false, false)
+        (isConnected, contendedQueues) = (false, [])
         pendingDeletes = []
         let before = phase
         switch before {

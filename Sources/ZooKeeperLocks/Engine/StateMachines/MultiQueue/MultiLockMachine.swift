@@ -180,8 +180,8 @@ struct MultiLockMachine: Sendable {
     var distantQueues: Set<Int> = []
     /// The first queue whose machine has exited.
     var failedQueue: Int?
-    /// Whether the contender had to wait in any queue during its current session, even if it has left since.
-    var hasWaited: Bool = false
+    /// The queues in which the contender had to wait during its current session, even if it has left since.
+    var contendedQueues: Set<Int> = []
     var hasLostPosition = false
     /// The queue whose path must be renewed before the contender enters again.
     var exhaustedQueue: Int?
