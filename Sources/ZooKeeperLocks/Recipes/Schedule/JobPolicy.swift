@@ -8,6 +8,8 @@ struct JobPolicy: Sendable {
         case reject(JobRequest, reason: String)
         /// Wait until this time, or until the control znode changes. `nil` if the schedule has no more dates.
         case wait(until: Int64?)
+        /// The period is missed unless another instance runs it late. Call ``recordLock(isBusy:in:at:)``.
+        case checkLock(JobPeriod)
     }
 
     /// The most periods that are counted after a gap, which limits the search through the schedule.
@@ -34,6 +36,8 @@ struct JobPolicy: Sendable {
     /// Every period that starts up to this time has been attempted or reported.
     private var accountedThrough: Int64?
     private var reportedPeriod: Int64?
+    /// When a period that began before this instance counts as missed. The time is `.max` while the lock is busy.
+    private var miss: (period: Int64, time: Int64)?
     private var notices: [JobNotice] = []
 
     init(_ schedule: JobSchedule, options: ScheduledJob.Options, startingAt now: Int64) {
@@ -116,15 +120,17 @@ struct JobPolicy: Sendable {
         guard finishedPeriod != period.start else { return .wait(until: period.end) }
         let isStarted = previous != nil
         guard let activeSince else { return skip(period, .paused, isStarted: isStarted) }
+        let isLate = options.maximumLateness.map { .milliseconds(now - period.start) > $0 } ?? false
         if !isStarted, period.start < activeSince {
             guard period.start >= since ?? .min else { return .wait(until: period.end) }
             guard options.makesUpMissedPeriod else {
-                return skip(period, pause?.contains(period.start) == true ? .paused : .missed, isStarted: false)
+                if pause?.contains(period.start) == true { return skip(period, .paused, isStarted: false) }
+                let isDecided =
+                    isLate || accountedThrough ?? .min >= period.start || missTime(of: period) ?? .max <= now
+                return isDecided ? skip(period, .missed, isStarted: false) : .checkLock(period)
             }
         }
-        if let limit = options.maximumLateness, .milliseconds(now - period.start) > limit {
-            return skip(period, .late, isStarted: isStarted)
-        }
+        if isLate { return skip(period, .late, isStarted: isStarted) }
         // After a crash, the session timeout has already provided a delay.
         guard let previous, previous.outcome == .failed, previous.isCancelled != true else { return .run(period) }
         if retry?.holder != previous.holder {
@@ -163,6 +169,16 @@ struct JobPolicy: Sendable {
     }
 
     // MARK: Skipped periods
+
+    /// Returns when to decide again, unless the lock or the control znode changes first.
+    mutating func recordLock(isBusy: Bool, in period: JobPeriod, at now: Int64) -> Int64 {
+        // Between two runs, an instance releases the lock and acquires it again.
+        let time = isBusy ? .max : missTime(of: period).map { min($0, now + 1000) } ?? now
+        miss = (period.start, time)
+        return min(time, period.end ?? now + 86_400_000)
+    }
+
+    private func missTime(of period: JobPeriod) -> Int64? { miss?.period == period.start ? miss?.time : nil }
 
     private mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, isStarted: Bool) -> Decision {
         if isStarted || accountedThrough ?? .min < period.start {

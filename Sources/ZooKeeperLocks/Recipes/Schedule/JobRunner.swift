@@ -64,6 +64,7 @@ struct JobRunner {
         policy.beginRead(at: readClock())
         let (control, watch, record) = try await read()
         let (decision, timetable, now) = decide(record, control.value, holdsLock: false)
+        let limit = watch == nil ? now + Self.pollingInterval : .max
         switch decision {
         case .run:
             let (lock, origin) = (job.lock, origin)
@@ -84,8 +85,14 @@ struct JobRunner {
                 timetables.recordPublished(timetable)
             }
             guard time != nil || outlivesSchedule else { return false }
-            let limit = watch == nil ? now + Self.pollingInterval : .max
             await sleep(until: min(time ?? now + 86_400_000, limit), orChangeOf: watch)
+        case .checkLock(let period):
+            let queue = try? await perform { [job] () async throws(ZooKeeperError) in
+                try await job.client.childrenAndWatch(job.path)
+            }
+            let isBusy = queue?.names.contains { ContenderName($0) != nil } ?? false
+            let time = policy.recordLock(isBusy: isBusy, in: period, at: readClock())
+            await sleep(until: min(time, limit), orChangeOf: watch, queue?.watch)
         }
         return true
     }
@@ -230,15 +237,15 @@ struct JobRunner {
         _ = try? await store.replace(control, with: value, acl: job.options.acl)
     }
 
-    /// Returns at `time`, or earlier if `watch` fires, the task is cancelled, a shutdown begins or the session ends.
-    private func sleep(until time: Int64, orChangeOf watch: Watch?) async {
+    /// Returns at `time`, or earlier if a watch fires, the task is cancelled, a shutdown begins or the session ends.
+    private func sleep(until time: Int64, orChangeOf watches: Watch?...) async {
         let wakeUp = Promise<Void>()
         await withDiscardingTaskGroup { group in
             group.addTask { [clock = job.options.clock ?? SystemJobClock()] in
                 try? await JobSleep.$isIdle.withValue(true) { try await clock.sleep(until: Date(milliseconds: time)) }
                 wakeUp.resolve(())
             }
-            if let watch {
+            for case let watch? in watches {
                 group.addTask {
                     _ = try? await watch.event()
                     wakeUp.resolve(())

@@ -38,6 +38,7 @@ import ZooKeeperTestKit
         for time: Int64 in [25, 45] { control.beginPause(.init(owner: .current(label: nil), reason: ""), at: time) }
         if let end { control.endPause(at: end) }
         var policy = JobPolicy(.every(.milliseconds(10)), options: .init(), startingAt: 75)
+        _ = policy.recordLock(isBusy: false, in: JobPeriod(start: 70, end: 80), at: 75)
         _ = policy.decide(at: 75, record: nil, control: control, since: nil, holdsLock: false)
         var counts: [JobNotice.SkipReason: Int] = [:]
         for case .skipped(_, let count, let reason) in policy.takeNotices() { counts[reason, default: 0] += count }
