@@ -34,6 +34,30 @@ import ZooKeeper
         #expect(harness.send(.release).last == .delete(Harness.name(own), recordingAt: version))
     }
 
+    /// Returns a waiter that will record itself as the last head at version 6, if it holds and releases the lock.
+    private func waiterThatWouldRecordItself() -> Harness {
+        var harness = Harness()
+        harness.enter()
+        harness.create(.success(Harness.own(5)))
+        harness.list(.success([Harness.other(4), Harness.name(5)]))
+        harness.send(.watched(Harness.name(5), .success(())))
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil)), version: 6))
+        #expect(harness.machine.lastHeadVersion == 6)
+        return harness
+    }
+
+    @Test func waiterThatGivesUpIsNotRecordedAsLastHead() {
+        var harness = waiterThatWouldRecordItself()
+        #expect(harness.send(.giveUp(.cancelled)) == [.delete(Harness.name(5), recordingAt: nil)])
+    }
+
+    @Test func lostHolderNeitherYieldsNorIsRecordedAsLastHead() {
+        var harness = waiterThatWouldRecordItself()
+        harness.send(.predecessorYielded(Harness.other(4)))
+        #expect(harness.send(.leaseEnded(.leaseExpired)) == [.lose(.leaseExpired)])
+        #expect(harness.send(.release) == [.delete(Harness.name(5), recordingAt: nil)])
+    }
+
     @Test func nodeIsDeletedEvenIfRecordingLastHeadIsDenied() {
         var harness = Harness.waiting()
         harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil))))

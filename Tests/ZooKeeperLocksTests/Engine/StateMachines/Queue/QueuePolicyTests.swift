@@ -50,6 +50,18 @@ import Testing
         #expect(view(policy, behind: [.exclusive])?.grantCondition == .afterPredecessor(isHead: true))
     }
 
+    /// The writer may downgrade, so its deletion leaves a reader ahead of the predecessor.
+    @Test func deletionOfAWriterAheadOfThePredecessorDoesNotMakeThatTheHead() {
+        #expect(view(.exclusive, behind: [.write, .exclusive])?.requiredLastHead?.string == name(0, .write))
+        #expect(view(.exclusive, behind: [.exclusive, .exclusive]).map { $0.requiredLastHead == nil } == true)
+    }
+
+    /// Otherwise the writer would become a known head, whose deletion in a downgrade would grant the lock.
+    @Test(arguments: [QueuePolicy.write, .exclusive]) func lastHeadIsNotUsedBehindAWriter(policy: QueuePolicy) throws {
+        #expect(try #require(view(policy, behind: [.exclusive, .write])).secondPredecessor == nil)
+        #expect(view(policy, behind: [.exclusive, .exclusive])?.secondPredecessor?.string == name(0, .exclusive))
+    }
+
     // MARK: Permits
 
     @Test func permitsAreCountedInOrder() {
