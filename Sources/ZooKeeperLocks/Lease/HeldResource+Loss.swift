@@ -14,15 +14,21 @@ struct HolderStop: Sendable {
     let streamKeys: [Int]
     let handlers: [@Sendable (LossReason) -> Void]
 
-    /// Cancels the bodies after `endStream` has run for each stream, or after 10 ms if it blocks. Resuming a stream's
-    /// reader can block indefinitely at a thread limit.
-    func perform(endStream: (Int) -> Void) {
+    /// Ends the streams, and then cancels the bodies. Resuming a stream's reader can block indefinitely at a thread limit,
+    /// so a timer cancels them if one stream takes a quarter of the stop margin.
+    ///
+    /// A shorter limit would also expire on a busy machine, and the reader whose stream is just ending could miss the loss.
+    func perform(on client: ZooKeeperClient, endStream: (Int) -> Void) {
         let cancel: @Sendable () -> Void = { for handler in handlers { handler(reason) } }
-        guard !streamKeys.isEmpty else { return cancel() }
-        let timer = TimerThread.leaseDeadlines.schedule(atUptime: .now + .milliseconds(10), cancel)
-        streamKeys.forEach(endStream)
-        TimerThread.leaseDeadlines.cancel(timer)
-        cancel()
+        defer { cancel() }
+        guard !streamKeys.isEmpty else { return }
+        let timeout = client.sessionTimeout
+        let limit = min(client.configuration.stopMargin ?? timeout / 20, timeout / 4, .milliseconds(600)) / 4
+        for key in streamKeys {
+            let timer = TimerThread.leaseDeadlines.schedule(atUptime: .now + limit, cancel)
+            endStream(key)
+            TimerThread.leaseDeadlines.cancel(timer)
+        }
     }
 }
 
@@ -66,10 +72,10 @@ extension HeldResource {
         client.bodyCancellations.deliver { [self] in stopHolder() }
     }
 
-    private func stopHolder() { withHoldState { $0.takeStop() }?.perform(endStream: endStream) }
+    private func stopHolder() { withHoldState { $0.takeStop() }?.perform(on: client, endStream: endStream) }
 
-    /// Finishes a stream with the events of a loss, if there was one. The cancellation of its reader calls this too, and
-    /// so cannot overtake those events.
+    /// Finishes a stream with the events of a loss, if there was one. The cancellation of its reader calls this too, so
+    /// a stream behind a blocked one still gets those events.
     func endStream(_ key: Int) {
         guard let (stream, events) = withHoldState({ $0.removeStream(key) }) else { return }
         for event in events { stream.yield(event) }

@@ -18,8 +18,15 @@ import _ZooKeeperMutex
         private let latch = Latch()
         private let isReleased = Locked(false)
 
+        let resumes = Counter()
+        private let delay: Duration
+
+        init(delay: Duration = .zero) { self.delay = delay }
+
         func enqueue(_ job: consuming ExecutorJob) {
             running.add()
+            resumes.add()
+            Latch().wait(atMost: delay)
             if blocksNextResume.withLock({ exchange(&$0, with: false) }) {
                 latch.wait(atMost: .seconds(20))
                 wasReleased.resolve(isReleased.withLock { $0 })
@@ -73,6 +80,23 @@ import _ZooKeeperMutex
             }
         }
         try await recipe.run(on: client) { await work($0.holder, nodes: [$0.node]) }
+    }
+
+    /// A cancellation that coincides with the end of a stream could keep its reader from receiving the loss.
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
+    func bodyIsNotCancelledWhileItsStreamsKeepEnding() async throws {
+        let ensemble = MemoryEnsemble.allowingLongSessions()
+        try await ensemble.with(InterceptedEnsemble.patient) { client in
+            let lease = try await client.lock("/lock").acquire()
+            let (readers, endedAtStop) = (Readers(delay: .milliseconds(5)), Promise<Int>())
+            for _ in 0..<60 { readers.start(lease.events) }
+            try await waitUntil { readers.isIdle }
+            let before = readers.resumes.value
+            _ = lease.holder.addLossHandler(LossHandler(stop: { _ in endedAtStop.resolve(readers.resumes.value) }))
+            DetachedThread.start("test") { lease.holder.endEarly(.heldTooLong) }
+            #expect(await endedAtStop.value() - before >= 60, .timing)
+            await lease.release()
+        }
     }
 
     @Test(
