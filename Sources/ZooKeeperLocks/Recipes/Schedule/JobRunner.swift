@@ -91,8 +91,9 @@ struct JobRunner {
                 try await job.client.childrenAndWatch(job.path)
             }
             let isBusy = queue?.names.contains { ContenderName($0) != nil } ?? false
-            let time = policy.recordLock(isBusy: isBusy, in: period, at: readClock())
-            await sleep(until: min(time, limit), orChangeOf: watch, queue?.watch)
+            let checked = readClock()
+            let time = policy.recordLock(isBusy: isBusy, in: period, at: checked)
+            if time > checked { await sleep(until: min(time, limit), orChangeOf: watch, queue?.watch) }
         }
         return true
     }

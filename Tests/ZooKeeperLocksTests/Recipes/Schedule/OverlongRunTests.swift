@@ -68,10 +68,13 @@ import ZooKeeperTestKit
         for instance in [starting, running] { try await instance.stop() }
     }
 
-    @Test func periodIsReportedImmediatelyIfTheLockIsFree() async throws {
+    /// The job rounds the clock's time to milliseconds, and must not wait for the difference.
+    @Test(arguments: [0, 0.0007]) func periodIsReportedImmediatelyIfTheLockIsFree(fraction: Double) async throws {
         try await job.run(until: january(5, 3))
-        job.clock.now = january(6, 3)
-        try await job.run(until: january(6, 3))
-        #expect(await job.lines(containing: "missed").count == 1)
+        job.clock.now = january(6, 3) + fraction
+        // Advancing the clock would wake the instance.
+        let instance = try await job.start()
+        try await waitUntil { await job.lines(containing: "missed").count == 1 }
+        try await instance.stop()
     }
 }
