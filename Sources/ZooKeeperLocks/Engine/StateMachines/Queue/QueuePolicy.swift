@@ -83,8 +83,8 @@ struct QueuePolicy: Hashable, Sendable {
         claim == .read || predecessor.claim != .write
     }
 
-    /// Returns whether it is useful to watch the contender ahead of `predecessor` as well. This is the case when the
-    /// blocking contenders hold the lock one at a time and therefore leave in order.
+    /// Returns whether the last head may show that `predecessor` is the head. That is unsafe behind a writer, whose
+    /// deletion can be a downgrade. It is useless behind readers, which do not leave in order.
     func watchesSecondPredecessor(of predecessor: ContenderName) -> Bool {
         claim == .read || predecessor.claim == .exclusive
     }
