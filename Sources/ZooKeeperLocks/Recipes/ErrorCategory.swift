@@ -2,13 +2,13 @@ import ZooKeeper
 
 extension LockError.Category {
     /// Creates the category of any error that this package's libraries throw: a ``LockError``, a ``RunOnceError``, a
-    /// `ZooKeeperError` or a `CancellationError`. The result is `nil` for other errors, such as those of a body.
+    /// ``RunOnce/FingerprintMismatch``, a `ZooKeeperError` or a `CancellationError`. It is `nil` for others, such as a body's.
     public init?(_ error: any Error) {
         switch error {
         case let error as LockError: self = error.category
         case let error as ZooKeeperError: self = LockError.session(error).category
         case is CancellationError: self = .cancelled
-        case RunOnceError.tooLarge: self = .invalidUse
+        case RunOnceError.tooLarge, is RunOnce.FingerprintMismatch: self = .invalidUse
         case RunOnceError.failed: self = .computationFailed
         default: return nil
         }

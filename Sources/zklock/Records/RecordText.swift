@@ -22,7 +22,7 @@ enum RecordText {
             switch result.state {
             case .value(let bytes), .superseded(let bytes): ["\(bytes.count)", preview(text(bytes))]
             case .failure(let description): ["-", preview(description)]
-            case .invalidated: ["-", "-"]
+            case .started, .invalidated: ["-", "-"]
             }
         return [QueueText.title(result.path), state(result), result.time.timestamp, preview(describe(result.owner))]
             + contents
@@ -37,6 +37,10 @@ enum RecordText {
         case .value(let bytes)?, .superseded(let bytes)?:
             rows += [["Bytes:", "\(bytes.count)"], ["Value:", preview(text(bytes), length: 2000)]]
         case .failure(let description)?: rows.append(["Error:", description])
+        case .started?:
+            rows.append([
+                "Note:", "the work has begun but has no result, and calls with another fingerprint are rejected",
+            ])
         case .invalidated?, nil: break
         }
         return QueueText.aligned(rows)
@@ -48,6 +52,7 @@ enum RecordText {
         switch result?.state {
         case .value?: "stored"
         case .failure?: "failed"
+        case .started?: "started"
         case .invalidated?: "invalidated"
         case .superseded?: "superseded"
         case nil: "none"
@@ -93,7 +98,7 @@ enum RecordText {
                 line.add("valueBase64", Data(bytes).base64EncodedString())
             }
         case .failure(let description): line.add("error", description)
-        case .invalidated: break
+        case .started, .invalidated: break
         }
         return line
     }

@@ -44,8 +44,9 @@ struct ResultShowCommand: AsyncParsableCommand {
             The time to live is a setting of the application, so an expired result is still shown as stored. Control \
             characters appear as question marks, and a long value is cut. --json has the exact value.
 
-            Exit status: 0 if a result is stored; 1 if there is none, or only a failure or an invalidation; 125 if that \
-            cannot be determined. The state "superseded" means that the work has finished, but was invalidated while it ran.
+            Exit status: 0 if a result is stored; 1 if there is none, or only a start, a failure or an invalidation; 125 if that \
+            cannot be determined. The state "superseded" means that the work has finished, but was invalidated while it ran. \
+            The state "started" means that a call with a fingerprint has begun the work, but has not stored a result.
             """)
 
     @OptionGroup var options: ResultOptions

@@ -72,6 +72,12 @@ struct Footprint: Sendable {
                 try await body()
             }
         },
+        recipe("result with a fingerprint", records: ["/1", "/1/result"]) { client, acl, timeout, body in
+            if timeout == nil { try await client.removeRunOnceResults(under: path, olderThan: .zero) }
+            var options = RunOnce.Options(acl: acl)
+            options.fingerprint = "request"
+            try await client.runOnce(path + "/1", options: options).run(timeout: timeout) { _ in try await body() }
+        },
         recipe("batch", recordsOfFailure: ["/attempts", "/attempts/a"]) {
             client, acl, timeout, body in
             try await client.batchClaim(path, options: .init(acl: acl)).withBatch(of: ["a"], upTo: 1, timeout: timeout)

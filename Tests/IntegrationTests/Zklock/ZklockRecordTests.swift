@@ -47,6 +47,20 @@ import ZooKeeperLocks
         }
     }
 
+    @Test func startedWorkIsShownWithoutItsFingerprint() async throws {
+        try await withZklock { zklock, client in
+            var options = RunOnce.Options(label: "till\u{1b}")
+            options.fingerprint = "secret"
+            _ = try? await client.runOnce("/pay/1", options: options).run { _ in throw CancellationError() }
+            let outputs = [
+                try await zklock.check("result show /pay/1", status: 1, prints: "started", "till?").output,
+                try await zklock.check("ls --results --json", prints: #""state":"started""#).output,
+            ]
+            #expect(!outputs.contains { $0.contains("secret") || $0.contains("c2VjcmV0") })
+            try await zklock.check("result remove --force --older-than 0s /pay", prints: "/pay: 1")
+        }
+    }
+
     @Test func otherDataIsNeitherListedNorChanged() async throws {
         try await withZklock { zklock, client in
             for path in ["/app/result", "/app/attempts/a"] { try await client.createIfMissing(path, data: [1]) }

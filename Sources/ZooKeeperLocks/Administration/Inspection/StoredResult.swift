@@ -5,7 +5,7 @@ package struct StoredResult: Sendable {
     package enum State: Hashable, Sendable {
         case value([UInt8])
         case failure(String)
-        case invalidated
+        case started, invalidated
         /// The work has finished, but it was invalidated while it ran.
         case superseded([UInt8])
     }
@@ -25,6 +25,7 @@ package struct StoredResult: Sendable {
             switch record.kind {
             case .value(let bytes): .value(bytes)
             case .failure(let description): .failure(description)
+            case .started: .started
             case .invalidated: .invalidated
             case .superseded(let bytes, _): .superseded(bytes)
             }

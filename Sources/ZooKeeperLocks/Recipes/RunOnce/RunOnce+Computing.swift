@@ -51,13 +51,21 @@ extension RunOnce {
         var step: CallPlan { CallPlan(within: deadline.map { max($0 - .now, .seconds(1)) }) }
         while true {
             // The previous holder may already have stored a result.
-            let snapshot = try await step.retry(with: client, on: path, holding: lease, readResultForWriting)
+            var snapshot = try await step.retry(with: client, on: path, holding: lease, readResultForWriting)
             let decision = try await step.retry(with: client, on: path, holding: lease) {
                 () async throws(ZooKeeperError) in
                 try await evaluate(snapshot, evaluator)
             }
-            deadline = nil
             if let value = try value(of: decision) { return value }
+            if fingerprint != nil {
+                let started = try await step.retry(with: client, on: path, holding: lease) {
+                    () async throws(ZooKeeperError) in
+                    try await recordStart(replacing: snapshot, lease, usesPlaceholder: !snapshot.exists)
+                }
+                guard let started else { continue }
+                snapshot = started
+            }
+            deadline = nil
             let start = ContinuousClock.now
             let bytes: [UInt8]
             do {
@@ -80,7 +88,7 @@ extension RunOnce {
                 throw LockError.cancelled(path)
             }
             let isStored = try await store(bytes, replacing: snapshot, lease)
-            if evaluator.acceptsSuperseded { call.group.latest.withLock { $0 = (bytes, start) } }
+            if evaluator.acceptsSuperseded { call.group.latest.withLock { $0 = (bytes, start, fingerprint) } }
             if isStored || evaluator.acceptsSuperseded { return bytes }
         }
     }

@@ -10,7 +10,7 @@ extension RunOnce {
             let snapshot = try await plan.retry(with: client, on: path, lock: lock.path, readResultForWriting)
             let evaluator = RunOnceEvaluator(
                 timeToLive: options.timeToLive, baseline: snapshot.zxid,
-                acceptsSuperseded: client.behavior.acceptsSupersededResults)
+                acceptsSuperseded: client.behavior.acceptsSupersededResults, fingerprint: fingerprint)
             return try await plan.retry(with: client, on: path, lock: lock.path) { () async throws(ZooKeeperError) in
                 (evaluator, try await evaluate(snapshot, evaluator))
             }
@@ -86,8 +86,12 @@ extension RunOnce {
         // If the transaction was slow, for example because it waited for a connection, the local time at which it ran
         // is unknown.
         guard options.timeToLive != nil, .now - begin < .milliseconds(ServerClock.tolerance),
-            let stat = results.lazy.compactMap({ if case .set(let stat) = $0 { stat } else { nil } }).first
+            let stat = results.firstStat
         else { return }
         client.serverClock.record(.init(zxid: stat.mzxid, time: stat.mtime), sentAt: begin, latency: .now - begin)
     }
+}
+
+extension [Transaction.Result] {
+    var firstStat: Stat? { lazy.compactMap { if case .set(let stat) = $0 { stat } else { nil } }.first }
 }

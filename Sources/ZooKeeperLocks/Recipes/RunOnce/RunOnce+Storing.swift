@@ -5,8 +5,8 @@ extension RunOnce {
     /// The number of connection losses after which the client stops resending a result, because the result itself may
     /// be causing the server to close the connection.
     private static let maximumConnectionLosses = 5
-    /// No usable server rejects a record of this size.
-    private static let safeRecordLength: Int = 1024
+    /// No usable server rejects a record of this size. It has already accepted the fingerprint.
+    private var safeRecordLength: Int { options.fingerprint == nil ? 1024 : 1024 + 2 * Self.maximumFingerprintLength }
 
     /// Publishes the result of a computation, and returns `false` if it was invalidated in the meantime.
     func store(_ bytes: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(LockError) -> Bool {
@@ -33,7 +33,7 @@ extension RunOnce {
         _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceSnapshot, _ lease: Lease
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
-        let record = RunOnceRecord(kind, run: run, owner: .current(label: options.label)).data
+        let record = makeRecord(kind, run: run)
         var (losses, usesPlaceholder) = (0, !snapshot.exists)
         while true {
             let begin = ContinuousClock.now
@@ -60,7 +60,7 @@ extension RunOnce {
                     return found.record?.run == run
                 default:
                     // Count only requests that were sent, because an unsent request cannot have caused the loss.
-                    if error.code == .connectionLost, error.outcomeIsUnknown, record.count > Self.safeRecordLength {
+                    if error.code == .connectionLost, error.outcomeIsUnknown, record.count > safeRecordLength {
                         losses += 1
                     }
                     guard error.isRetriable, losses < Self.maximumConnectionLosses else {
@@ -72,7 +72,11 @@ extension RunOnce {
         }
     }
 
-    private func transaction(
+    func makeRecord(_ kind: RunOnceRecord.Kind, run: String) -> [UInt8] {
+        RunOnceRecord(kind, run: run, owner: .current(label: options.label), fingerprint: fingerprint).data
+    }
+
+    func transaction(
         storing record: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool
     ) -> Transaction {
         var transaction = Transaction()
@@ -80,11 +84,11 @@ extension RunOnce {
         if usesPlaceholder { transaction.addPlaceholder(at: result) }
         if snapshot.exists {
             transaction.set(result, data: record, version: snapshot.version)
-        } else if options.timeToLive == nil {
+        } else if options.timeToLive == nil, options.fingerprint == nil {
             transaction.create(result, data: record, acl: options.acl)
         } else {
             transaction.create(result, acl: options.acl)
-            // Only the response to a `set` includes a timestamp.
+            // Only the response to a `set` includes a timestamp and a zxid.
             transaction.set(result, data: record)
         }
         return transaction
@@ -94,7 +98,7 @@ extension RunOnce {
     private func offerToWaiters(_ kind: RunOnceRecord.Kind, replacing invalidation: RunOnceSnapshot, _ lease: Lease)
         async
     {
-        let record = RunOnceRecord(kind, run: RandomUUID.next(), owner: .current(label: options.label)).data
+        let record = makeRecord(kind, run: RandomUUID.next())
         var version = invalidation.version
         for _ in 0..<8 {
             var transaction = Transaction()

@@ -54,6 +54,13 @@ public struct RunOnce: Sendable {
         /// arrives. Otherwise the partial result is stored.
         public var cancelsWithCaller: Bool = false
 
+        /// Identifies the request, so that its path cannot be reused for another one. The limit is 1,024 bytes.
+        ///
+        /// The first call that starts its body stores its fingerprint, which remains even if that body fails. A call with other
+        /// bytes then throws ``FingerprintMismatch``, until the record is invalidated, removed or older than ``timeToLive``.
+        /// Calls and results without a fingerprint are not compared. See <doc:ComputeOnce#Reject-a-different-request-with-the-same-key>.
+        public var fingerprint: String?
+
         /// Creates the default options.
         public init() {}
 
@@ -128,6 +135,11 @@ public struct RunOnce: Sendable {
         if let timeToLive = options.timeToLive, timeToLive <= .zero {
             throw invalidArgument("timeToLive must be greater than zero, but is \(timeToLive)")
         }
+        if let length = options.fingerprint?.utf8.count, length > Self.maximumFingerprintLength {
+            throw invalidArgument(
+                "the fingerprint is \(length) bytes, which exceeds the limit of \(Self.maximumFingerprintLength); hash it"
+            )
+        }
         var configuration = QueueConfiguration()
         configuration.label = options.label
         configuration.acl = options.acl
@@ -167,8 +179,8 @@ public struct RunOnce: Sendable {
     ///   - line: The caller's line, which is logged with `file`.
     ///   - compute: Computes the result. It receives the lease under which it runs.
     /// - Throws: Any error thrown by this call's `compute`, ``RunOnceError/failed(_:description:by:)`` if another
-    ///   computation failed and shared its failure, or ``RunOnceError/tooLarge(_:length:limit:)`` if the result exceeds
-    ///   the size limit. Like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, it can also throw
+    ///   computation failed and shared its failure, ``FingerprintMismatch``, or ``RunOnceError/tooLarge(_:length:limit:)``
+    ///   if the result exceeds the size limit. Like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, it can also throw
     ///   ``LockError/timedOut(_:ahead:holder:)``, `CancellationError`, ``LockError/lost(_:_:token:)`` or
     ///   ``LockError/session(_:)``. A waiter that throws leaves no znode in the queue. For the errors of `.v1`, see
     ///   <doc:EarlierVersions#Behaviour-version-1>.
@@ -222,13 +234,19 @@ public struct RunOnce: Sendable {
     ///
     /// The result can be stale if this client's server lags behind the ensemble. See ``invalidate()``.
     ///
-    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to read the result, or one
-    ///   of the errors common to all requests.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to read the result, with
+    ///   `invalidArgument` where other methods throw ``FingerprintMismatch``, or one of the errors common to all requests.
     public func current() async throws(ZooKeeperError) -> [UInt8]? {
         let snapshot = try await readResult()
-        let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
-        guard case .value(let bytes) = try await evaluate(snapshot, evaluator) else { return nil }
-        return bytes
+        let evaluator = RunOnceEvaluator(
+            timeToLive: options.timeToLive, baseline: snapshot.zxid, fingerprint: fingerprint)
+        switch try await evaluate(snapshot, evaluator) {
+        case .value(let bytes): return bytes
+        case .failure, .compute: return nil
+        case .mismatch:
+            throw ZooKeeperError(
+                .invalidArgument, operation: "run once", path: path, detail: FingerprintMismatch.detail)
+        }
     }
 
     func value(of decision: RunOnceEvaluator.Decision) throws -> [UInt8]? {
@@ -236,6 +254,7 @@ public struct RunOnce: Sendable {
         case .value(let bytes): return bytes
         case .failure(let description, let owner):
             throw RunOnceError.failed(path, description: description, by: owner)
+        case .mismatch: throw FingerprintMismatch(path: path)
         case .compute: return nil
         }
     }

@@ -8,7 +8,7 @@ final class RunOnceCalls: Sendable {
         /// Resolves when one of the calls has had to wait for the lock.
         let contention = Promise<Void>()
         /// The latest result that one of the calls has computed, and when that computation began.
-        let latest = Locked<(bytes: [UInt8], start: ContinuousClock.Instant)?>(nil)
+        let latest = Locked<(bytes: [UInt8], start: ContinuousClock.Instant, fingerprint: [UInt8]?)?>(nil)
     }
 
     let resultReads = SharedRequests<RunOnceSnapshot>()
@@ -40,7 +40,11 @@ extension RunOnce {
 
         /// The result of a computation that began in this client after the call. Frequent invalidations can overwrite the
         /// stored copy before its waiters have read it.
-        var localResult: [UInt8]? { group.latest.withLock { $0 }.flatMap { start < $0.start ? $0.bytes : nil } }
+        var localResult: [UInt8]? {
+            group.latest.withLock { $0 }.flatMap {
+                start < $0.start && evaluator.matches($0.fingerprint) ? $0.bytes : nil
+            }
+        }
 
         /// Returns the outcome that ends the call's wait, if there is one.
         func decision(for snapshot: RunOnceSnapshot) -> RunOnceEvaluator.Decision? {

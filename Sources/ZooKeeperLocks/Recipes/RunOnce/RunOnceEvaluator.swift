@@ -37,6 +37,8 @@ struct RunOnceEvaluator: Sendable {
         case failure(String, by: Owner?)
         /// There is no valid result, so the holder of the lock must compute one.
         case compute
+        /// The path belongs to a request with another fingerprint.
+        case mismatch
     }
 
     /// How long a result is valid, or `nil` if it does not expire.
@@ -45,22 +47,28 @@ struct RunOnceEvaluator: Sendable {
     var baseline: Int64
     /// Whether the caller accepts a result that misses only invalidations which came after its call.
     var acceptsSuperseded = false
+    var fingerprint: [UInt8]?
+
+    func matches(_ other: [UInt8]?) -> Bool { fingerprint == nil || other == nil || fingerprint == other }
 
     /// - Parameter isExpired: Whether the time to live has passed. It is ignored unless ``dependsOnTime(_:)`` returns
     ///   `true`.
     func decision(for snapshot: RunOnceSnapshot, isExpired: Bool) -> Decision {
         switch snapshot.record?.kind {
+        case _ where !matches(snapshot.record?.fingerprint):
+            snapshot.record?.reservesPath == true && !(isExpired && dependsOnTime(snapshot)) ? .mismatch : .compute
         case .value(let bytes): isExpired && dependsOnTime(snapshot) ? .compute : .value(bytes)
         case .failure(let description) where snapshot.zxid > baseline: .failure(description, by: snapshot.record?.owner)
         case .superseded(let bytes, let basis) where acceptsSuperseded && baseline <= basis: .value(bytes)
-        case .failure, .invalidated, .superseded, nil: .compute
+        case .failure, .started, .invalidated, .superseded, nil: .compute
         }
     }
 
     /// Returns whether the decision depends on the result's age. A caller that waited for a result accepts it
     /// regardless of the time to live.
     func dependsOnTime(_ snapshot: RunOnceSnapshot) -> Bool {
-        guard case .value = snapshot.record?.kind else { return false }
-        return timeToLive != nil && snapshot.zxid <= baseline
+        guard timeToLive != nil, snapshot.zxid <= baseline, let record = snapshot.record else { return false }
+        if case .value = record.kind { return true }
+        return record.reservesPath && !matches(record.fingerprint)
     }
 }

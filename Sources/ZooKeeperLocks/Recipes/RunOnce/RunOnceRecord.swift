@@ -11,6 +11,8 @@ struct RunOnceRecord: Hashable, Sendable {
     enum Kind: Hashable, Sendable {
         case value([UInt8])
         case failure(String)
+        /// A body with a fingerprint has started. It is stored as an invalidation with that field, which 0.9.2 ignores.
+        case started
         /// The previous result or failure is no longer valid.
         case invalidated
         /// A result that was invalidated during its computation, which began when the znode's `mzxid` was `basis`.
@@ -23,6 +25,11 @@ struct RunOnceRecord: Hashable, Sendable {
     /// A unique ID that lets a process recognize a record that it wrote.
     var run: String
     var owner: Owner?
+    /// The fingerprint of the call that wrote the record. An invalidation has none.
+    var fingerprint: [UInt8]?
+
+    /// Whether the record rejects other fingerprints. That of a superseded result only selects the waiters that receive it.
+    var reservesPath: Bool { if case .superseded = kind { false } else { fingerprint != nil } }
 
     private struct Header: Codable {
         var kind: String
@@ -30,12 +37,11 @@ struct RunOnceRecord: Hashable, Sendable {
         var owner: Owner?
         var failure: String?
         var basis: Int64?
+        var fingerprint: Data?
     }
 
-    init(_ kind: Kind, run: String, owner: Owner?) {
-        self.kind = kind
-        self.run = run
-        self.owner = owner
+    init(_ kind: Kind, run: String, owner: Owner?, fingerprint: [UInt8]? = nil) {
+        (self.kind, self.run, self.owner, self.fingerprint) = (kind, run, owner, fingerprint)
     }
 
     /// Parses a record. Returns `nil` if the data is not a record.
@@ -44,12 +50,12 @@ struct RunOnceRecord: Hashable, Sendable {
         switch header.kind {
         case "value": kind = .value(Array(data[(end + 1)...]))
         case "failure": kind = .failure(header.failure ?? "")
+        case "invalidated" where header.basis == nil && header.fingerprint != nil: kind = .started
         case "invalidated":
             kind = header.basis.map { .superseded(Array(data[(end + 1)...]), basis: $0) } ?? .invalidated
         default: return nil
         }
-        run = header.run
-        owner = header.owner
+        (run, owner, fingerprint) = (header.run, header.owner, header.fingerprint.map { [UInt8]($0) })
     }
 
     private static func header(of data: [UInt8]) -> (header: Header, end: Int)? {
@@ -64,13 +70,13 @@ struct RunOnceRecord: Hashable, Sendable {
     static func mayReplace(_ data: [UInt8]) -> Bool { data.isEmpty || header(of: data) != nil }
 
     var data: [UInt8] {
-        var header = Header(kind: "invalidated", run: run, owner: owner)
+        var header = Header(kind: "invalidated", run: run, owner: owner, fingerprint: fingerprint.map { Data($0) })
         var payload: [UInt8] = []
         switch kind {
         case .value(let bytes): (header.kind, payload) = ("value", bytes)
         case .failure(let description): (header.kind, header.failure) = ("failure", description)
         case .superseded(let bytes, let basis): (header.basis, payload) = (basis, bytes)
-        case .invalidated: break
+        case .started, .invalidated: break
         }
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]

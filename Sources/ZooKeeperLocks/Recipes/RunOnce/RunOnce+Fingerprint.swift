@@ -1,0 +1,47 @@
+public import ZooKeeper
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
+extension RunOnce {
+    /// The error for a call whose path belongs to a request with another ``Options/fingerprint``. Its body has not run.
+    public struct FingerprintMismatch: LocalizedError, Hashable, CustomStringConvertible {
+        /// The path of the result.
+        public let path: NodePath
+
+        static let detail: String = "the path belongs to a request with another fingerprint; use a new key"
+
+        public var description: String { "run once \(path): \(Self.detail)" }
+        public var errorDescription: String? { description }
+    }
+
+    static let maximumFingerprintLength: Int = 1024
+
+    /// The bytes of the fingerprint, because `String` considers some different texts equal.
+    var fingerprint: [UInt8]? { options.fingerprint.map { Array($0.utf8) } }
+
+    /// Stores the fingerprint before a body starts. Returns the new snapshot, or `nil` if the caller must read again.
+    func recordStart(replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool)
+        async throws(ZooKeeperError) -> RunOnceSnapshot?
+    {
+        let record = makeRecord(.started, run: RandomUUID.next())
+        let write = transaction(storing: record, replacing: snapshot, lease, usesPlaceholder: usesPlaceholder)
+        do {
+            // The guard rules out a local handoff, after which a late copy could overwrite the next holder's record.
+            guard let stat = try await client.commit(lease.guard(write)).firstStat else { return nil }
+            return RunOnceSnapshot(record, stat)
+        } catch {
+            switch (error.code, error.failedOperation) {
+            case (.noNode, 0): _ = lease.recordDeletedNode()
+            case (.notAuthorized, _) where usesPlaceholder:
+                return try await recordStart(replacing: snapshot, lease, usesPlaceholder: false)
+            case (.nodeExists, _), (.badVersion, _), (.noNode, _): break
+            default: throw error
+            }
+            return nil
+        }
+    }
+}
