@@ -28,10 +28,10 @@ struct RollingUpdateTests {
     }
 
     /// Each version fails in every third period, so that the other one has to complete it. They race for the rest.
-    @Test(arguments: Release.tested.dropFirst())
-    func bothVersionsShareAJobAndCompleteEachPeriodOnce(release: Release) async throws {
+    @Test(arguments: Release.tested.dropFirst(), [false, true])
+    func bothVersionsShareAJobAndCompleteEachPeriodOnce(release: Release, hasJitter: Bool) async throws {
         let programs: [Worker.Program] = [.released(release), .ours]
-        let job = "/job-\(release)"
+        let job = "/job-\(release)" + (hasJitter ? "-jitter" : "")
         try await InteropServer.withClient { server, client in
             for name in ["\(job)-minute", "\(job)-runs"] { try await client.create(name) }
             let commands = try programs.enumerated().map { number, program in
@@ -106,6 +106,19 @@ struct RollingUpdateTests {
             Step("once", "c", prints: "c"), Step("once", "d", prints: "c")),
         Scenario("superseded", Step("supersede", "a", prints: "done"), Step("once", "b", prints: "b")),
     ]
+
+    /// The current version takes the first step, and only it has fingerprints.
+    @Test(arguments: Release.tested.dropFirst()) func releaseReadsAndRemovesRecordsWithFingerprints(release: Release)
+        async throws
+    {
+        let scenario = Scenario(
+            "fingerprints", Step("fail", "a", prints: "failed"), Step("fail", "b", prints: "failed"),
+            Step("request", "b", prints: "rejected"), Step("remove", prints: "removed 1"),
+            Step("request", "b", prints: "b"), Step("request", "c", prints: "b"),
+            Step("request", "c", prints: "rejected"), Step("remove", prints: "removed 1"),
+            Step("fail", "d", prints: "failed"), Step("request", "e", prints: "e"), Step("request", "f", prints: "e"))
+        try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst: false))
+    }
 
     @Test(
         arguments: scenarios,

@@ -63,8 +63,10 @@ enum JobText {
     private static func nextRun(_ status: JobStatus, now: Date) -> String {
         guard status.pause == nil else { return "none until the job is resumed" }
         guard let next = status.nextScheduledTime else { return status.schedule == nil ? "unknown" : "none" }
-        let remaining = Duration.milliseconds(next.milliseconds - now.milliseconds)
-        if remaining >= .zero { return "\(timestamp(next)), in \(remaining.brief)" }
+        let remaining = Duration.milliseconds(next.milliseconds + (status.nextDelay ?? 0) - now.milliseconds)
+        let time =
+            timestamp(next) + (status.nextDelay.map { " plus \(Duration.milliseconds($0).brief) of jitter" } ?? "")
+        if remaining >= .zero { return "\(time), in \(remaining.brief)" }
         let cause =
             if status.runs.first?.outcome == .running {
                 "a run is still in progress"
@@ -73,7 +75,7 @@ enum JobText {
             } else {
                 "check that an instance is running, and that the job's lock is free"
             }
-        return "\(timestamp(next)), \((.zero - remaining).brief) ago; \(cause)"
+        return "\(time), \((.zero - remaining).brief) ago; \(cause)"
     }
 
     static func describe(_ pause: JobStatus.Pause) -> String {
@@ -111,6 +113,7 @@ enum JobText {
         line.add("path", path.string)
         if let schedule = status.schedule { line.add("schedule", schedule) }
         if let next = status.nextScheduledTime { line.add("nextScheduledMs", next.milliseconds) }
+        if let delay = status.nextDelay { line.add("nextJitterMs", delay) }
         if let success = status.runs.first?.lastSuccess { line.add("lastSuccessMs", success.milliseconds) }
         line.add("paused", status.pause != nil)
         if let pause = status.pause {

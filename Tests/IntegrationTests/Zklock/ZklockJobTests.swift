@@ -24,6 +24,20 @@ import ZooKeeperTestKit
         return instance
     }
 
+    @Test func jobThatWaitsForItsJitterIsNotShownAsLate() async throws {
+        try await withZklock { zklock, client in
+            var options = ScheduledJob.Options()
+            options.maximumJitter = .seconds(1000 * 86_400)
+            let start = Date() - 60
+            let job = try client.schedule("/x", on: .dates { _ in [start] }, options: options)
+            let instance = Task { try await job.run { _, _ in } }
+            defer { instance.cancel() }
+            try await waitUntil { try await client.jobControl("/x").status()?.schedule != nil }
+            try await zklock.check("job show /x", prints: "of jitter, in ")
+            try await zklock.check("job show --json /x", prints: #""nextJitterMs":"#)
+        }
+    }
+
     @Test func failedPeriodIsRunAgainAndShown() async throws {
         try await withZklock { zklock, client in
             let instance = try await startInstance(client, failures: 2)

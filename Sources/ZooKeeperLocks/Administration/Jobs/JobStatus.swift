@@ -35,7 +35,7 @@ public struct JobStatus: Hashable, Sendable {
     /// The start of the next period, or `nil` if there is none or the schedule is unknown.
     ///
     /// The instances update this time in each period. It is in the past if none is running, or if all of them are
-    /// waiting for a run that is in progress. While the job is paused, it can be up to 10 s behind.
+    /// waiting for a run in progress or for their jitter. While the job is paused, it can be up to 10 s behind.
     public var nextScheduledTime: Date?
     /// The pause, or `nil` if the job is not paused.
     public var pause: Pause?
@@ -44,6 +44,8 @@ public struct JobStatus: Hashable, Sendable {
     /// The last ten attempts, newest first.
     public var runs: [JobRun]
 
+    /// The next period's jitter in milliseconds, if it has any.
+    package var nextDelay: Int64?
     /// Whether another scheduler, such as cron, starts the runs.
     package var isExternal: Bool
     /// Whether version 0.3.0 made the latest attempt.
@@ -53,6 +55,7 @@ public struct JobStatus: Hashable, Sendable {
         let control = state.control.value
         schedule = control?.timetable?.schedule
         nextScheduledTime = control?.timetable?.next.map(Date.init(milliseconds:))
+        nextDelay = control?.timetable?.delay
         pause = control?.pause.map(Pause.init)
         request = control?.request.map {
             Request(owner: $0.owner, scheduledTime: $0.scheduled.map(Date.init(milliseconds:)))

@@ -19,6 +19,7 @@ struct JobPolicy: Sendable {
 
     private let schedule: JobSchedule
     private let options: ScheduledJob.Options
+    private let jitter: JobJitter
     /// When this instance started or the job was resumed, or `nil` while the job is paused.
     private var activeSince: Int64?
     /// When this instance last found the job paused.
@@ -40,8 +41,8 @@ struct JobPolicy: Sendable {
     private var miss: (period: Int64, time: Int64)?
     private var notices: [JobNotice] = []
 
-    init(_ schedule: JobSchedule, options: ScheduledJob.Options, startingAt now: Int64) {
-        (self.schedule, self.options, activeSince) = (schedule, options, now)
+    init(_ schedule: JobSchedule, options: ScheduledJob.Options, jitter: JobJitter = .init(), startingAt now: Int64) {
+        (self.schedule, self.options, self.jitter, activeSince) = (schedule, options, jitter, now)
     }
 
     /// Records when the read for the next decision starts. The job may be resumed before a slow read has ended.
@@ -118,13 +119,14 @@ struct JobPolicy: Sendable {
             return .wait(until: period.end)
         }
         guard finishedPeriod != period.start else { return .wait(until: period.end) }
-        let isStarted = previous != nil
+        let (isStarted, due) = (previous != nil, dueTime(ofPeriodAt: period.start))
+        guard isStarted || due <= now else { return .wait(until: due) }
         guard let activeSince else { return skip(period, .paused, isStarted: isStarted) }
-        let isLate = options.maximumLateness.map { .milliseconds(now - period.start) > $0 } ?? false
+        let isLate = options.maximumLateness.map { .milliseconds(now - due) > $0 } ?? false
         if !isStarted, period.start < activeSince {
             guard period.start >= since ?? .min else { return .wait(until: period.end) }
-            guard options.makesUpMissedPeriod else {
-                if pause?.contains(period.start) == true { return skip(period, .paused, isStarted: false) }
+            guard options.makesUpMissedPeriod || activeSince <= due else {
+                if pause?.contains(due) == true { return skip(period, .paused, isStarted: false) }
                 let isDecided =
                     isLate || accountedThrough ?? .min >= period.start || missTime(of: period) ?? .max <= now
                 return isDecided ? skip(period, .missed, isStarted: false) : .checkLock(period)
@@ -161,6 +163,8 @@ struct JobPolicy: Sendable {
         retry?.time += correction
         (finishedPeriod, wrongUntil) = (nil, nil)
     }
+
+    private func dueTime(ofPeriodAt start: Int64) -> Int64 { start + jitter.delay(ofPeriodAt: start, in: schedule) }
 
     private func delay(in period: JobPeriod, afterFailures count: Int) -> Int64 {
         let limit = min(
@@ -208,7 +212,7 @@ struct JobPolicy: Sendable {
         let starts = sequence(first: first) { [schedule] in schedule.next(after: $0) }
             .lazy.prefix(Self.maximumCountedPeriods).prefix { $0 < period.start }
         let skipped: [JobNotice.SkipReason: [Int64]] = Dictionary(grouping: starts) {
-            pause?.contains($0) == true ? .paused : .missed
+            pause?.contains(dueTime(ofPeriodAt: $0)) == true ? .paused : .missed
         }
         for reason in JobNotice.SkipReason.allCases {
             guard let starts = skipped[reason], let first = starts.first else { continue }

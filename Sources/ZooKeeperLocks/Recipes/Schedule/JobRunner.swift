@@ -26,8 +26,9 @@ struct JobRunner {
     init(_ job: ScheduledJob, origin: (file: String, line: Int), outlivesSchedule: Bool) {
         (self.job, self.origin, self.outlivesSchedule) = (job, origin, outlivesSchedule)
         (reporter, clock) = (JobReporter(job), ClockMonitor(job.options.clock))
-        policy = JobPolicy(job.schedule, options: job.options, startingAt: clock.read().now)
-        timetables = TimetablePolicy(job.schedule)
+        let jitter = JobJitter(upTo: job.options.maximumJitter, path: job.path)
+        policy = JobPolicy(job.schedule, options: job.options, jitter: jitter, startingAt: clock.read().now)
+        timetables = TimetablePolicy(job.schedule, jitter: jitter)
     }
 
     private var store: JobStore { job.ledger.store }

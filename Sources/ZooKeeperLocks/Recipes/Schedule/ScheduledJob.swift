@@ -37,6 +37,10 @@ public struct ScheduledJob: Sendable {
         /// How long after its scheduled time an attempt may still start, including a retry. Must be at least 1 s. The
         /// default is `nil`, which allows attempts until the period ends. Requested runs are exempt.
         public var maximumLateness: Duration?
+        /// If set, each period's first attempt is delayed by less than this, and by at most half of the period, so that jobs
+        /// with the same schedule do not start together. The delay depends only on the job's path. It does not change the
+        /// scheduled time, but ``maximumLateness`` counts from its end. Retries and requested runs are not delayed.
+        public var maximumJitter: Duration?
         /// Whether an instance that starts up runs the current period if no instance was running when that period
         /// began, or if the job was paused then. That includes the period of the job's first deployment. The default is
         /// `false`. Earlier periods are always skipped.
@@ -69,6 +73,7 @@ public struct ScheduledJob: Sendable {
         fileprivate var problem: String? {
             if maximumAttempts < 1 { return "maximumAttempts must be at least 1, but is \(maximumAttempts)" }
             if retryDelay < .zero { return "retryDelay must not be negative, but is \(retryDelay)" }
+            if let limit = maximumJitter, limit < .zero { return "maximumJitter must not be negative, but is \(limit)" }
             if let limit = maximumRetryDelay, limit < retryDelay {
                 return "maximumRetryDelay must be at least retryDelay (\(retryDelay)), but is \(limit)"
             }

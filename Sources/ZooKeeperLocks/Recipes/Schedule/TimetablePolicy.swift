@@ -4,18 +4,28 @@ struct TimetablePolicy: Sendable {
     private static let lagWhilePaused: Int64 = 10_000
 
     private let schedule: JobSchedule
+    private let jitter: JobJitter
     /// The timetable that this instance last published or found published.
     private var published: JobTimetable?
     /// What the previous call of ``compare(_:record:)`` received.
     private var seen: (timetable: JobTimetable?, holder: String?)?
 
-    init(_ schedule: JobSchedule) { self.schedule = schedule }
+    init(_ schedule: JobSchedule, jitter: JobJitter) { (self.schedule, self.jitter) = (schedule, jitter) }
 
     /// Returns this instance's timetable.
     func timetable(at now: Int64, replacing stored: JobTimetable?, record: JobRecord?) -> JobTimetable {
         var timetable = JobTimetable(schedule: schedule.summary, next: schedule.next(after: now))
+        // A period remains the next one during its delay, unless an instance without that delay has attempted it.
+        if let start = schedule.period(containing: now)?.start, record?.scheduled ?? .min < start,
+            now < start + jitter.delay(ofPeriodAt: start, in: schedule)
+        {
+            timetable.next = start
+        }
+        timetable.delay = timetable.next.map { jitter.delay(ofPeriodAt: $0, in: schedule) }.flatMap {
+            $0 > 0 ? $0 : nil
+        }
         if let stored, !stored.isExternal {
-            let hasMissedNothing = stored.next ?? .min > now
+            let hasMissedNothing = stored.due ?? .min > now
             timetable.since = matches(stored) ? stored.since.map { min($0, now) } : hasMissedNothing ? now : nil
         }
         // Version 0.3.0 publishes no timetable, so assume that its periods were as long as the current one.
@@ -42,6 +52,8 @@ struct TimetablePolicy: Sendable {
         {
             return false
         }
+        // Earlier versions and instances without the option omit the delay, which would make the job look late.
+        if let stored, stored.next == timetable.next, stored.delay ?? 0 < timetable.delay ?? 0 { return true }
         return published == nil || published?.next != timetable.next
     }
 

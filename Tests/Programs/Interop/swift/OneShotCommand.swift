@@ -35,6 +35,12 @@ struct OneShotCommand {
         case invalidate
         /// Computes the text as the result, but invalidates it during that computation.
         case supersede
+        /// Like `once`, for a result under the path and with the text as the fingerprint. A release has no fingerprints.
+        case request
+        /// Like `request`, but the body fails.
+        case fail
+        /// Removes all results under the path, and prints their number.
+        case remove
         /// Runs a `SharedJob`. The text is its failing remainder.
         case job
     }
@@ -123,6 +129,25 @@ struct OneShotCommand {
         case .once:
             let result = try await client.runOnce(path).value { _ in Array(text.utf8) }
             await report(String(decoding: result, as: UTF8.self))
+        case .request, .fail:
+            var options = RunOnce.Options()
+            options.label = text
+            #if !RELEASED_LIBRARY
+            options.fingerprint = text
+            #endif
+            do {
+                let result = try await client.runOnce(path + "/key", options: options).value { _ in
+                    if kind == .fail { throw CancellationError() }
+                    return Array(text.utf8)
+                }
+                await report(String(decoding: result, as: UTF8.self))
+            } catch {
+                await report(error is CancellationError ? "failed" : "rejected")
+            }
+        case .remove:
+            #if !WITHOUT_SCHEDULED_JOBS
+            await report("removed \(try await client.removeRunOnceResults(under: path, olderThan: .zero))")
+            #endif
         case .invalidate:
             try await client.runOnce(path).invalidate()
             await report("done")

@@ -5,14 +5,14 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// An instance of a job that runs every minute. The znode `PATH-minute` contains the time, and each completion creates
-/// a child of `PATH-runs`.
+/// a child of `PATH-runs`. The clock is in the middle of that minute, and therefore beyond any jitter.
 struct SharedJob {
     private struct LeftToOtherInstance: Error {}
 
     private final class Clock: JobClock {
         let minute = Atomic(0)
 
-        var now: Date { Date(timeIntervalSince1970: Double(minute.load(ordering: .relaxed)) * 60) }
+        var now: Date { Date(timeIntervalSince1970: Double(minute.load(ordering: .relaxed)) * 60 + 30) }
 
         func sleep(until date: Date) async throws {
             while now < date { try await Task.sleep(for: .milliseconds(5)) }
@@ -25,8 +25,12 @@ struct SharedJob {
 
     func run(_ client: ZooKeeperClient) async throws {
         let clock = Clock()
-        let options = ScheduledJob.Options(
+        var options = ScheduledJob.Options(
             maximumAttempts: .max, retryDelay: .zero, makesUpMissedPeriod: true, clock: clock)
+        options.label = "shared job"
+        #if !RELEASED_LIBRARY
+        if path.hasSuffix("jitter") { options.maximumJitter = .seconds(30) }
+        #endif
         let job = try client.schedule(path, every: .seconds(60), options: options)
         try await withThrowingTaskGroup { group in
             group.addTask {

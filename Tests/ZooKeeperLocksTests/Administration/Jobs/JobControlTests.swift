@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 
 @Suite(.lightweight) struct JobControlTests {
     @Test func onRequestInstanceReplacesAnotherTimetable() throws {
-        var (policy, control) = (TimetablePolicy(.onRequest), JobControlRecord())
+        var (policy, control) = (TimetablePolicy(.onRequest, jitter: .init()), JobControlRecord())
         let own = policy.timetable(at: 0, replacing: nil, record: nil)
         policy.recordPublished(own)
         for (stored, isReplaced) in [

@@ -34,7 +34,7 @@ struct JobControlRecord: JobData {
     private(set) var rejection: Rejection?
 
     var numbers: [Int64?] {
-        [timetable?.next, timetable?.since, request?.number, request?.scheduled, takenRequests]
+        [timetable?.next, timetable?.delay, timetable?.since, request?.number, request?.scheduled, takenRequests]
     }
 
     /// The times of the current pause, or else of the previous one, for instances that were busy or not running then.
@@ -80,4 +80,9 @@ struct JobTimetable: Hashable, Sendable, Codable {
     var since: Int64?
     /// Whether another scheduler, such as cron, starts the runs.
     var isExternal = false
+    /// The next period's jitter, if it has any. Versions before 1.0.0 drop this field whenever they write the znode.
+    var delay: Int64?
+
+    /// When the next period's first attempt is due.
+    var due: Int64? { next.map { $0 + (delay ?? 0) } }
 }

@@ -71,7 +71,7 @@ extension JobLedger {
             // Do not replace the timetable if an application is still running the job, or if this run repeats an
             // earlier period than the one that the timetable follows.
             let isTaken = state.control.value?.timetable.map {
-                !$0.isExternal && $0.next ?? 0 > now || request != nil && $0.next ?? 0 > end
+                !$0.isExternal && $0.due ?? 0 > now || request != nil && $0.next ?? 0 > end
             }
             let timetable = isTaken == true ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
             let attempt = try await begin(
