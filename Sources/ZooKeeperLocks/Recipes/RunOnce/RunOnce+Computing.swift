@@ -62,7 +62,11 @@ extension RunOnce {
                     () async throws(ZooKeeperError) in
                     try await recordStart(replacing: snapshot, lease, usesPlaceholder: !snapshot.exists)
                 }
-                guard let started else { continue }
+                guard let started else {
+                    // Frequent invalidations can win every time, and the body must not start without its fingerprint.
+                    if deadline.map({ $0 <= .now }) == true { throw Timeout(path: lock.path).error(of: client) }
+                    continue
+                }
                 snapshot = started
             }
             deadline = nil

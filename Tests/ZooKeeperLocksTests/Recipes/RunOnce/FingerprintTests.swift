@@ -185,6 +185,20 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func endlessInvalidationsEndTheCallAtItsTimeout() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            interceptor.setRule {
+                $0.operations.contains { "\($0)".contains("/result") } ? .reject(.badVersion) : .forward
+            }
+            let error = await #expect(throws: LockError.self) {
+                try await within(.seconds(30)) {
+                    try await once(client, "a").run(timeout: .milliseconds(300)) { _ in Issue.record("the body ran") }
+                }
+            }
+            #expect(error?.isTimeout == true)
+        }
+    }
+
     @Test func bodyDoesNotStartUnlessTheFingerprintIsStored() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             for (code, category) in [(.notAuthorized, .misconfigured), (.throttled, .unavailable)]
