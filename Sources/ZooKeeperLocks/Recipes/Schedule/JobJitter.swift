@@ -2,7 +2,7 @@ import ZooKeeper
 
 /// The delay of each period's first attempt. Instances of all versions must agree on it, so the formula cannot change.
 struct JobJitter: Sendable {
-    private var limit: Int64 = 0
+    private(set) var limit: Int64 = 0
     private var hash: UInt64 = 0
 
     init() {}

@@ -84,7 +84,7 @@ struct JobPolicy: Sendable {
         if let wrongUntil, now < wrongUntil { return .wait(until: wrongUntil) }
         if let request = control?.request { return decide(request, in: period, at: now) }
         guard let period else { return .wait(until: schedule.next(after: now)) }
-        return decide(period, at: now, record: record, since: since, pause: pauseTimes)
+        return decide(period, at: now, record: record, stored: control?.timetable, since: since, pause: pauseTimes)
     }
 
     /// Returns the times of the latest pause. What this instance has seen takes precedence over the operators' clocks.
@@ -108,7 +108,8 @@ struct JobPolicy: Sendable {
     }
 
     private mutating func decide(
-        _ period: JobPeriod, at now: Int64, record: JobRecord?, since: Int64?, pause: JobControlRecord.PauseTimes?
+        _ period: JobPeriod, at now: Int64, record: JobRecord?, stored: JobTimetable?, since: Int64?,
+        pause: JobControlRecord.PauseTimes?
     ) -> Decision {
         let previous = record?.scheduled == period.start ? record : nil
         // Only the lock shows whether the attempt is still running.
@@ -125,7 +126,9 @@ struct JobPolicy: Sendable {
         let isLate = options.maximumLateness.map { .milliseconds(now - due) > $0 } ?? false
         if !isStarted, period.start < activeSince {
             guard period.start >= since ?? .min else { return .wait(until: period.end) }
-            guard options.makesUpMissedPeriod || activeSince <= due else {
+            // The instances that this one replaces may have announced a longer jitter.
+            let announced = stored?.next == period.start ? stored?.due : nil
+            guard options.makesUpMissedPeriod || activeSince <= max(due, announced ?? due) else {
                 if pause?.contains(due) == true { return skip(period, .paused, isStarted: false) }
                 let isDecided =
                     isLate || accountedThrough ?? .min >= period.start || missTime(of: period) ?? .max <= now

@@ -16,7 +16,7 @@ struct TimetablePolicy: Sendable {
     func timetable(at now: Int64, replacing stored: JobTimetable?, record: JobRecord?) -> JobTimetable {
         var timetable = JobTimetable(schedule: schedule.summary, next: schedule.next(after: now))
         // A period remains the next one during its delay, unless an instance without that delay has attempted it.
-        if let start = schedule.period(containing: now)?.start, record?.scheduled ?? .min < start,
+        if jitter.limit > 0, let start = schedule.period(containing: now)?.start, record?.scheduled ?? .min < start,
             now < start + jitter.delay(ofPeriodAt: start, in: schedule)
         {
             timetable.next = start
@@ -25,8 +25,9 @@ struct TimetablePolicy: Sendable {
             $0 > 0 ? $0 : nil
         }
         if let stored, !stored.isExternal {
-            let hasMissedNothing = stored.due ?? .min > now
-            timetable.since = matches(stored) ? stored.since.map { min($0, now) } : hasMissedNothing ? now : nil
+            // The new schedule takes over a period that is still waiting for its jitter.
+            let takeover = stored.due ?? .min > now ? stored.next : nil
+            timetable.since = (matches(stored) ? stored.since : takeover).map { min($0, now) }
         }
         // Version 0.3.0 publishes no timetable, so assume that its periods were as long as the current one.
         if timetable.since == nil, let record, record.request == nil, !schedule.contains(record.scheduled),

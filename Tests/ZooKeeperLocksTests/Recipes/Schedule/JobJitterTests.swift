@@ -61,6 +61,17 @@ import ZooKeeperTestKit
         #expect(await job.lines(containing: "missed").count == (offset < 0 ? 0 : 1))
     }
 
+    @Test(arguments: [false, true]) func periodRunsIfADeploymentDuringItsDelayChangesTheJob(changesSchedule: Bool)
+        async throws
+    {
+        try await job.run(until: january(5, 2) + 5, options())
+        try await job.run(
+            until: january(5, 4), on: changesSchedule ? .cron("0 2 * * *", in: .gmt) : JobFixture.nightly,
+            changesSchedule ? options() : .init())
+        #expect(job.starts.all == [changesSchedule ? due(5) : january(5, 2) + 5])
+        #expect(await job.lines(containing: "missed") == [])
+    }
+
     @Test func instanceWithoutTheOptionRunsThePeriodEarlierAndOnce() async throws {
         let instances = [try await job.start(options()), try await job.start()]
         try await job.clock.advance(to: january(6, 4), instances: 2)
