@@ -64,7 +64,7 @@ extension RunOnce {
                 }
                 guard let started else {
                     // Frequent invalidations can win every time, and the body must not start without its fingerprint.
-                    if deadline.map({ $0 <= .now }) == true { throw Timeout(path: lock.path).error(of: client) }
+                    if deadline.map({ $0 <= .now }) == true { throw startTimeout }
                     continue
                 }
                 snapshot = started

@@ -23,6 +23,11 @@ extension RunOnce {
     /// The bytes of the fingerprint, because `String` considers some different texts equal.
     var fingerprint: [UInt8]? { options.fingerprint.map { Array($0.utf8) } }
 
+    var startTimeout: LockError {
+        let detail = "the fingerprint was not stored in time, because the result was invalidated or changed; try again"
+        return .session(.timeout(causedBy: .requestTimedOut, operation: "run once", path: path, detail: detail))
+    }
+
     /// Stores the fingerprint before a body starts. Returns the new snapshot, or `nil` if the caller must read again.
     func recordStart(replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool)
         async throws(ZooKeeperError) -> RunOnceSnapshot?

@@ -195,7 +195,7 @@ import ZooKeeperTestKit
                     try await once(client, "a").run(timeout: .milliseconds(300)) { _ in Issue.record("the body ran") }
                 }
             }
-            #expect(error?.isTimeout == true)
+            #expect(error?.isTimeout == true && error?.description.contains("invalidated") == true)
         }
     }
 
