@@ -123,12 +123,12 @@ struct JobPolicy: Sendable {
         let (isStarted, due) = (previous != nil, dueTime(ofPeriodAt: period.start))
         guard isStarted || due <= now else { return .wait(until: due) }
         guard let activeSince else { return skip(period, .paused, isStarted: isStarted) }
-        let isLate = options.maximumLateness.map { .milliseconds(now - due) > $0 } ?? false
+        // The instances that this one replaces may have announced a longer jitter.
+        let latestDue = stored?.next == period.start ? max(due, stored?.due ?? due) : due
+        let isLate = options.maximumLateness.map { .milliseconds(now - latestDue) > $0 } ?? false
         if !isStarted, period.start < activeSince {
             guard period.start >= since ?? .min else { return .wait(until: period.end) }
-            // The instances that this one replaces may have announced a longer jitter.
-            let announced = stored?.next == period.start ? stored?.due : nil
-            guard options.makesUpMissedPeriod || activeSince <= max(due, announced ?? due) else {
+            guard options.makesUpMissedPeriod || activeSince <= latestDue else {
                 if pause?.contains(due) == true { return skip(period, .paused, isStarted: false) }
                 let isDecided =
                     isLate || accountedThrough ?? .min >= period.start || missTime(of: period) ?? .max <= now

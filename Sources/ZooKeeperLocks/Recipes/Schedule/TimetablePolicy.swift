@@ -26,7 +26,10 @@ struct TimetablePolicy: Sendable {
         }
         if let stored, !stored.isExternal {
             // The new schedule takes over a period that is still waiting for its jitter.
-            let takeover = stored.due ?? .min > now ? stored.next : nil
+            var takeover = stored.due ?? .min > now ? stored.next : nil
+            if let start = takeover, start <= now {
+                takeover = max(start, stored.since ?? start, schedule.period(containing: now)?.start ?? start)
+            }
             timetable.since = (matches(stored) ? stored.since : takeover).map { min($0, now) }
         }
         // Version 0.3.0 publishes no timetable, so assume that its periods were as long as the current one.

@@ -72,6 +72,22 @@ import ZooKeeperTestKit
         #expect(await job.lines(containing: "missed") == [])
     }
 
+    @Test func latenessCountsFromTheAnnouncedDelayIfADeploymentRemovesTheJitter() async throws {
+        var plain = ScheduledJob.Options()
+        plain.maximumLateness = .seconds(1)
+        try await job.run(until: due(5) - 1, options(plain))
+        try await job.run(until: january(5, 4), plain)
+        #expect(job.starts.all == [due(5) - 1])
+    }
+
+    @Test func scheduleThatTakesOverDuringTheDelayHasNoEarlierPeriods() {
+        let policy = TimetablePolicy(.every(.milliseconds(10)), jitter: .init())
+        for (since, expected) in [(nil, 130), (132, 132)] as [(Int64?, Int64)] {
+            let stored = JobTimetable(schedule: "other", next: 100, since: since, delay: 50)
+            #expect(policy.timetable(at: 135, replacing: stored, record: nil).since == expected)
+        }
+    }
+
     @Test func instanceWithoutTheOptionRunsThePeriodEarlierAndOnce() async throws {
         let instances = [try await job.start(options()), try await job.start()]
         try await job.clock.advance(to: january(6, 4), instances: 2)
