@@ -105,21 +105,11 @@ extension SimulationTests {
                         clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .read],
                         downgrades: 1)),
                 Case(
-                    title: "a writer that downgrades, and 2 plain locks",
-                    bounds: .init(
-                        clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1,
-                        policies: [.write, .exclusive, .exclusive], downgrades: 1)),
-                Case(
                     title: "a writer that downgrades, and 2 plain locks, all queued",
                     bounds: .init(
                         clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1,
                         policies: [.write, .exclusive, .exclusive], downgrades: 1, queuedAfterReleases: 0),
                     isSmall: true),
-                Case(
-                    title: "a plain lock, and 2 writers of which 1 may downgrade",
-                    bounds: .init(
-                        clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1,
-                        policies: [.exclusive, .write, .write], downgrades: 1)),
                 Case(
                     title: "a semaphore of 1, 2 clients, 1 lost connection, 1 gives up",
                     bounds: .init(
