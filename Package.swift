@@ -151,7 +151,9 @@ let package = Package(
             dependencies: ["_ZooKeeperMutex", .logging, .serviceLifecycle, .metrics, .configuration]
                 + Target.Dependency.nioTransport + linuxOnly(["CZooKeeper"]),
             exclude: needsLinux("CTransport", "Platform/Linux", "SecurityLibraries"),
-            swiftSettings: clientSettings
+            swiftSettings: clientSettings,
+            // Before version 2.34, glibc has the watchdog's timer functions in this library.
+            linkerSettings: [.linkedLibrary("rt", .when(platforms: [.linux]))]
         ),
         .target(
             name: "ZooKeeperLocks",

@@ -32,6 +32,8 @@ public final class ZooKeeperClient: Sendable {
     /// The logger's provider, which is stored because every grant checks for one.
     package let metadataProvider: Logger.MetadataProvider?
     let shutdownStage = PthreadLocked<ShutdownStage?>(nil)
+    /// Resolves when a shutdown stops waiting for the holders, before it closes the session.
+    let holdersAbandoned = Promise<Void>()
 
     init(_ configuration: Configuration, environment: ClientEnvironment) throws(ZooKeeperError) {
         self.configuration = configuration

@@ -13,6 +13,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// The events that precede that of the loss, and are delivered with it.
     var lossCause: [Event] = []
     private(set) var isReleased = false
+    /// Whether the holder has exceeded its maximum hold and the grace period, so that the client releases the resource.
+    var isOverdue = false
     /// The steps of a loss that no thread has begun yet.
     private var pending: (stop: Bool, report: Bool) = (false, false)
     var bodyStage = BodyStage.notStarted

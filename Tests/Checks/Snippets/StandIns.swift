@@ -56,6 +56,8 @@ func transfer(from source: Int, to target: Int, token: FencingToken) async throw
 func settle(_ source: Int, _ target: Int) async throws {}
 func charge(idempotencyKey: String) async throws {}
 func charge(_ account: String, cents: Int, idempotencyKey: String) async throws -> String { standIn() }
+func copyToFileShare() {}
+func blockingWork() {}
 func applyPendingMigrations() async throws {}
 func ship(_ order: String, token: FencingToken) async throws {}
 func merge(_ first: Int, _ second: Int) async throws {}

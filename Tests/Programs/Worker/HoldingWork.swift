@@ -5,11 +5,16 @@ import _ZooKeeperProcessControl
 
 /// Holds `/x` until it is killed, and prints the ID of its child: 0 for none, 1 for a fork, and 2 for an executed program.
 struct HoldingWork: Work {
+    private let file: String
     private let childKind: Int
 
     init?(file: String, numbers: [Int]) {
         guard numbers.count == 1 else { return nil }
-        childKind = numbers[0]
+        (self.file, childKind) = (file, numbers[0])
+    }
+
+    func configure(_ configuration: inout ZooKeeperClient.Configuration) {
+        configuration.sessionFile = SessionFile(path: file)
     }
 
     func run(_ client: ZooKeeperClient) async throws {

@@ -11,6 +11,7 @@ import ZooKeeper
 ///     test-worker job     SERVERS FILE SESSION-TIMEOUT-MS PERIOD-MS CLOCK-OFFSET-MS CRASH-EVERY
 ///     test-worker nested  SERVERS FILE SESSION-TIMEOUT-MS OUTER-KEY INNER-KEY
 ///     test-worker hold    SERVERS SESSION-FILE SESSION-TIMEOUT-MS CHILD
+///     test-worker watchdog SERVERS FILE SESSION-TIMEOUT-MS SCENARIO
 ///
 /// `FILE` is the log that all processes of a test write to. `END-MS` and `START-MS` are instants on the clock shared by
 /// all processes on the machine; see ``ThisProcess/bootTime``.
@@ -18,7 +19,7 @@ import ZooKeeper
     private static let kinds: [String: any Work.Type] = [
         "permits": PermitWork.self, "turns": TurnWork.self, "claim": ClaimingWork.self, "once": OnceWork.self,
         "job": ScheduledWork.self,
-        "nested": NestedWork.self, "hold": HoldingWork.self,
+        "nested": NestedWork.self, "hold": HoldingWork.self, "watchdog": WatchdogWork.self,
     ]
 
     static func main() async throws {
@@ -29,7 +30,7 @@ import ZooKeeper
         var configuration = ZooKeeperClient.Configuration(servers: arguments[2], behaviorVersion: .fromEnvironment)
         configuration.logger.logLevel = .critical
         configuration.sessionTimeout = .milliseconds(timeout)
-        if work is HoldingWork { configuration.sessionFile = SessionFile(path: arguments[3]) }
+        work.configure(&configuration)
         try await ZooKeeperClient.with(configuration) { client in try await work.run(client) }
     }
 }
@@ -40,5 +41,11 @@ protocol Work: Sendable {
     ///   workload expects.
     init?(file: String, numbers: [Int])
 
+    func configure(_ configuration: inout ZooKeeperClient.Configuration)
+
     func run(_ client: ZooKeeperClient) async throws
+}
+
+extension Work {
+    func configure(_ configuration: inout ZooKeeperClient.Configuration) {}
 }

@@ -129,7 +129,9 @@ extension ZooKeeperClient {
     package func stopHoldersAndClose() async {
         if state != .closed, let stopped = beginShutdown(.closing) {
             let limit = sessionTimeout
-            let timer = TimerThread.shared.schedule(at: .now + limit) { [logger = configuration.logger] in
+            let timer = TimerThread.shared.schedule(at: .now + limit) {
+                [logger = configuration.logger, holdersAbandoned] in
+                if stopped.current == nil { holdersAbandoned.resolve(()) }
                 guard stopped.resolve(()) else { return }
                 logger.report(
                     .error,
@@ -172,6 +174,9 @@ extension ZooKeeperClient {
 
     /// Whether a shutdown has begun, either gracefully or by stopping the holders.
     package var isShuttingDown: Bool { shutdownStage.withLock { $0 != nil } }
+
+    /// Whether a shutdown is about to close the session, or has closed it, although a holder has not stopped.
+    package var hasAbandonedHolders: Bool { holdersAbandoned.current != nil }
 
     /// Returns whether a waiter must stop waiting because the client is shutting down.
     ///

@@ -48,6 +48,11 @@ extension Session {
         }
     }
 
+    /// Returns `false` once the monitoring has been stopped, or a heartbeat has found the znode missing.
+    package func isMonitoring(_ id: MonitoredNodeID) -> Bool {
+        core.withLock { $0.lease.monitoredNodes[id.key] != nil }
+    }
+
     package func stopMonitoring(_ id: MonitoredNodeID) {
         let monitoredNode = core.withLock { $0.lease.remove(id) }
         _ = monitoredNode

@@ -5,7 +5,7 @@ import _ZooKeeperMutex
 /// Exclusion depends on this happening in time, so it runs on a thread that does nothing else. The ordinary timer thread
 /// then advances the holders' state machines, and reports the losses.
 extension Session {
-    var stopMargin: Duration { core.withLock { $0.lease.intervals.stopMargin } }
+    package var stopMargin: Duration { core.withLock { $0.lease.intervals.stopMargin } }
 
     func scheduleDeadline(_ core: inout Core) {
         guard let due = core.lease.deadline else { return }

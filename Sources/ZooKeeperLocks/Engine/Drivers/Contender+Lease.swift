@@ -136,6 +136,7 @@ extension Contender: LeaseHolder {
 
     func forceRelease(after limit: Duration) {
         let isRecording = state.withLock { state in
+            state.holdState.isOverdue = true
             if state.recording == .active { state.recording = .delayingRelease }
             return state.recording != .idle
         }

@@ -1,0 +1,65 @@
+#if canImport(Glibc)
+import Glibc
+#elseif canImport(Musl)
+import Musl
+#endif
+
+/// A kernel timer that kills this process. It needs no thread, and also fires while the process is stopped.
+package struct KillTimer: Sendable {
+    #if os(Linux) && !PORTABLE
+    /// The boot clock's reading at ``Uptime/origin``. A delay between the two reads can only make a sample too small.
+    private static let origin: Duration = (0..<3).reduce(.zero) { best, _ in
+        var time = timespec()
+        clock_gettime(CLOCK_BOOTTIME, &time)
+        return max(best, .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec) - (Uptime.now - .origin))
+    }
+
+    /// The `timer_t`, which is a number in the form of a pointer.
+    private let id: Int
+
+    /// Creates a timer without a deadline. Balance this with one call of ``delete()``.
+    package init(for path: NodePath) throws(ZooKeeperError) {
+        // The kernel discards the signal if it is addressed to the first process of a PID namespace.
+        guard getpid() != 1 else {
+            throw Self.error(
+                path,
+                "the kernel cannot kill this process, because it has PID 1; start it under an init process, for "
+                    + "example with `docker run --init`")
+        }
+        var (event, timer) = (sigevent(), timer_t?.none)
+        (event.sigev_notify, event.sigev_signo) = (Int32(SIGEV_SIGNAL), SIGKILL)
+        guard timer_create(CLOCK_BOOTTIME, &event, &timer) == 0 else {
+            throw Self.error(
+                path,
+                "this process cannot create a timer (\(String(cString: strerror(errno)))); raise `ulimit -i`, or allow "
+                    + "timer_create in its seccomp profile")
+        }
+        id = Int(bitPattern: timer)
+    }
+
+    /// Replaces the deadline. It is absolute, so that a pause of the process during this call cannot postpone it.
+    package func arm(at deadline: Uptime) {
+        let (seconds, attoseconds) = (Self.origin + (deadline - .origin)).components
+        var setting = itimerspec()
+        setting.it_value = timespec(tv_sec: Int(seconds), tv_nsec: Int(attoseconds / 1_000_000_000))
+        timer_settime(timer_t(bitPattern: id), TIMER_ABSTIME, &setting, nil)
+    }
+
+    /// Kills the process before the calling thread can do anything else.
+    package func fire() { kill(getpid(), SIGKILL) }
+
+    package func delete() { timer_delete(timer_t(bitPattern: id)) }
+    #else
+    package init(for path: NodePath) throws(ZooKeeperError) {
+        throw Self.error(path, "a watchdog needs Linux; run the process in a Linux container, or use fencing instead")
+    }
+
+    package func arm(at deadline: Uptime) {}
+    package func fire() {}
+    package func delete() {}
+    #endif
+
+    private static func error(_ path: NodePath, _ detail: String) -> ZooKeeperError {
+        ZooKeeperError(.unimplemented, operation: "withWatchdog", path: path, detail: detail)
+    }
+}
