@@ -49,8 +49,8 @@ extension ZooKeeperError {
         public static let throttled = Code(kind: .throttled)
         /// A write reached a server that is in read-only mode.
         public static let notReadOnly = Code(kind: .notReadOnly)
-        /// The operation is not available: the server does not support it or has it disabled, or the C client cannot
-        /// perform it.
+        /// The operation is not available: the server does not support it or has it disabled, or the C client or this
+        /// process cannot perform it.
         public static let unimplemented = Code(kind: .unimplemented)
         /// This operation of a transaction was not executed because another operation failed.
         public static let rolledBack = Code(kind: .rolledBack)

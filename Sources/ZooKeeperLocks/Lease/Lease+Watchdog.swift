@@ -105,10 +105,11 @@ private final class Watchdog: Sendable {
             var mayHavePassed = isReleased || loss == .nodeDeleted || contender.state.withLock { $0.isReleaseComplete }
             if case .ended = session.connectionStatus { mayHavePassed = true }
             if loss != nil, !mayHavePassed {
-                // The znodes still block other clients, so keep the session's lease from expiring in the meantime.
+                // The znodes still block other clients, so renew the session's lease in the meantime. With a handler, they
+                // count as a holder's, for which the session leaves a silent server in time.
                 if case let nodes = contender.nodes, nodes != current.monitored.nodes {
                     current.monitored.ids.forEach(session.stopMonitoring)
-                    current.monitored = (nodes, nodes.map { session.startMonitoring($0, onEnd: nil) })
+                    current.monitored = (nodes, nodes.map { session.startMonitoring($0, onEnd: { _ in }) })
                 }
                 mayHavePassed = !current.monitored.ids.allSatisfy(session.isMonitoring)
             }

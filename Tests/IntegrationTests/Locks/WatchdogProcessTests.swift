@@ -155,8 +155,12 @@ import _ZooKeeperProcessControl
         outcome.expectExit(after: "returned")
     }
 
-    @Test func leaseIsRenewedWhileAShutdownWaitsForTheClosure() async throws {
-        let outcome = try await run("slowShutdown", sessionTimeout: 8)
+    @Test func leaseIsRenewedDespiteAStalledConnectionWhileAShutdownWaits() async throws {
+        let outcome = try await run("slowShutdown", sessionTimeout: 12) { holder in
+            try await holder.waitFor("late")
+            await holder.proxy.freeze(on: .open)
+            try await holder.succeed()
+        }
         outcome.expectNoOverlap()
         outcome.expectExit(after: "threw-lost")
     }

@@ -127,11 +127,21 @@ struct WatchdogWork: Work {
         try await lock.withLock { lease in
             try await lease.withWatchdog {
                 // The lease of a new session outlasts the shutdown's wait.
-                work(lease) { lease.validUntil - .now > lock.client.sessionTimeout * 0.7 }
+                work(lease) { lease.validUntil - .now > lock.client.sessionTimeout * 0.6 }
+                let end = ContinuousClock.now + lock.client.sessionTimeout * 0.9
                 lock.client.cancelRun()
-                while lease.isHeld { await Task.yield() }
-                let end = lease.validUntil + .milliseconds(100)
-                work(lease) { .now < end }
+                // Only a holder leaves a silent server while a write that cannot be repeated is pending.
+                let writer = Task.detached { [client = lock.client] in
+                    while true {
+                        try await client.create("/write-", mode: .ephemeralSequential)
+                        try await Task.sleep(for: .milliseconds(20))
+                    }
+                }
+                defer { writer.cancel() }
+                while .now < end {
+                    step(lease)
+                    await Task { try? await Task.sleep(for: .milliseconds(5)) }.value
+                }
             }
         }
     }
