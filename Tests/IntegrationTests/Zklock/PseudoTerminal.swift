@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 import TestSupport
 import Testing
@@ -158,9 +159,11 @@ final class PseudoTerminal: Sendable {
         }
     }
 
-    /// Simulates a terminal hang-up. The kernel signals any remaining processes.
+    /// Kills the processes of the shell's session. A hang-up is not enough, because a leading `zklock elect` outlives it.
     private func end() {
         kill(shell, SIGKILL)
+        let processes = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+        for process in processes.compactMap({ pid_t($0) }) where getsid(process) == shell { kill(process, SIGKILL) }
         waitpid(shell, nil, 0)
         close(stopSocket)
     }
