@@ -36,10 +36,7 @@ struct ConnectString: Hashable, Sendable {
         if text.contains("://") {
             throw invalid("remove the scheme from '\(text.printable)': use host:port,host:port/chroot")
         }
-        if text.contains(";") {
-            let items = text.prefix { $0 != "/" }.split { ";, ".contains($0) }
-            throw invalid(items.compactMap(Self.colonProblem).first ?? "separate hosts with ',' in '\(text.printable)'")
-        }
+        if text.contains(";") { throw invalid(Self.semicolonProblem(in: text)) }
 
         let slash = text.utf8.firstIndex(of: UInt8(ascii: "/")) ?? text.endIndex
         servers = []
@@ -64,9 +61,18 @@ struct ConnectString: Hashable, Sendable {
 
     private struct ValidationError: Error { var reason: String }
 
+    /// Explains a semicolon, which can come from a line of `zoo.cfg`, separate hosts, or begin the options of a JDBC URL.
+    private static func semicolonProblem(in text: String) -> String {
+        let hosts = text.prefix { $0 != "/" }
+        if let problem = hosts.split(whereSeparator: ";, ".contains).compactMap(colonProblem).first { return problem }
+        if hosts.contains(";"), !hosts.contains("=") { return "separate hosts with ',' in '\(text.printable)'" }
+        let start = String(text.prefix { $0 != ";" })
+        return "unexpected ';' after '\(start.printable)': use host:port,host:port/chroot, without options"
+    }
+
     /// Explains the mistake if a server has more than one colon outside brackets.
     private static func colonProblem(in item: Substring) -> String? {
-        let rest = item.hasPrefix("[") ? item.drop { $0 != "]" } : item
+        let rest = item.contains("[") ? item.drop { $0 != "]" } : item
         let fields = rest.split(separator: ":", omittingEmptySubsequences: false)
         guard fields.count > 2 else { return nil }
         let shown = String(item).printable
