@@ -46,6 +46,11 @@ import Testing
         #expect(versions.filter(ServerResponse.mayHideChildren) == [[3, 8, 5], [3, 8, 6], [3, 9, 4], [3, 10, 0]])
     }
 
+    @Test func versionsThatLetClientsDeleteWithoutPermissionAreDetected() {
+        let versions = [[3, 8, 0], [3, 9, 5], [3, 9, 6], [3, 9, 10], [3, 10, 0]]
+        #expect(versions.filter(ServerResponse.mayDeleteWithoutPermission) == [[3, 8, 0], [3, 9, 5]])
+    }
+
     @Test func childCountAtContainerRemovalRateGetsAdvice() {
         #expect(DoctorCommand.adviceOnPaths(count: 9_999) == nil)
         #expect(DoctorCommand.adviceOnPaths(count: 10_000)?.contains("StripedLock") == true)

@@ -136,6 +136,7 @@ struct DoctorCommand: AsyncParsableCommand {
     private func checkMembers(tls: TLS?, _ findings: inout Findings) async -> TimeoutCheck {
         var leaders = 0
         var hidingServers: [String] = []
+        var permissiveServers: [String] = []
         var timings: [ServerTiming] = []
         var certificates = CertificateCheck()
         let servers = ServerProbe.servers(in: connection.connectString, tls: tls)
@@ -175,6 +176,9 @@ struct DoctorCommand: AsyncParsableCommand {
                     "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
             }
             if response.version.map(ServerResponse.mayHideChildren) == true { hidingServers.append(server.name) }
+            if response.version.map(ServerResponse.mayDeleteWithoutPermission) == true {
+                permissiveServers.append(server.name)
+            }
             let settings = try? await ServerResponse(server.sendCommand("conf").text)
             var timing = await ServerTiming(of: server, settings: settings, mode: mode)
             timing.znodeCount = response["Node count"].flatMap { Int32($0) } ?? 0
@@ -192,6 +196,12 @@ struct DoctorCommand: AsyncParsableCommand {
                 "\(hidingServers.joined(separator: ", ")): after a restart or rejoin, a server bug can hide the holder of a recreated path",
                 "use swift-zookeeper-locks 0.9.0 or later in all clients, which makes this rare, and check fencing tokens; "
                     + "see \"Server versions\" in the manual")
+        }
+        if !permissiveServers.isEmpty {
+            findings.warning(
+                "\(permissiveServers.joined(separator: ", ")): any client may be able to delete a stored result or an "
+                    + "unused lock's path, whatever its ACL",
+                "if you rely on ACLs, update to 3.9.6 or later; see \"Server versions\" in the manual")
         }
         let check = TimeoutCheck(servers: timings)
         for finding in check.findings { findings.add(finding) }

@@ -120,6 +120,9 @@ struct ServerResponse {
         !version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 5] : [3, 9, 4])
     }
 
+    /// Whether the version may accept `deleteContainer` from a client, a request for which it checks no ACL.
+    static func mayDeleteWithoutPermission(_ version: [Int]) -> Bool { version.lexicographicallyPrecedes([3, 9, 6]) }
+
     /// The versions that the tests run on.
     static let testedVersions = "3.8.0 and 3.9.5"
 
