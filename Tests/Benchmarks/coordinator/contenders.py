@@ -61,7 +61,7 @@ def _built(name):
 
 
 def _build_ours(package=HERE):
-    install("libzookeeper-mt-dev", "libzookeeper-st2")
+    install("libzookeeper-mt-dev", "libzookeeper-st2", "iproute2")
     # The plan of the last build: of a package beside this one SwiftPM does not notice that a source file is gone.
     with contextlib.suppress(FileNotFoundError):
         os.remove(os.path.join(package, ".build", "release.yaml"))
