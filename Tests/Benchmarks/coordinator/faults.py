@@ -25,10 +25,12 @@ class Fault:
     seconds: int = 0
     # Whether each client leads an election.
     leads: bool = False
+    # Whether the clients are configured with the server's tick time.
+    knows_tick: bool = False
 
     @property
     def name(self) -> str:
-        return f"{self.kind}-{self.seconds or 'leader'}{'-holding' if self.leads else ''}"
+        return f"{self.kind}-{self.seconds or 'leader'}{'-holding' if self.leads else ''}{'-tick' if self.knows_tick else ''}"
 
     @property
     def members(self) -> int:
@@ -52,7 +54,7 @@ class Fault:
 
 ALL = [
     *(Fault(kind, seconds) for kind in ("stopped", "frozen", "dropped") for seconds in (3, 7, 16)),
-    Fault("frozen", 7, leads=True), Fault("killed"), Fault("frozen"),
+    Fault("frozen", 7, leads=True), Fault("frozen", 7, leads=True, knows_tick=True), Fault("killed"), Fault("frozen"),
 ]
 
 

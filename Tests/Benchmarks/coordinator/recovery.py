@@ -121,6 +121,8 @@ def _run(client: processes.Contender, server: servers.ZooKeeper | servers.Etcd, 
     afterwards = max(12 if fault.kind == "stopped" else 8, fault.seconds or 14)
     seconds = FAULT_AT_SECONDS + fault.seconds + afterwards
     request = _request(fault.name, seconds, fault.leads)
+    if fault.knows_tick:
+        request["tick_ms"] = servers.STANDALONE_TICK_MS
     client.send(request)
     time.sleep(max(0, request["start"] + FAULT_AT_SECONDS - time.time()))
     fault.cause(server, index)

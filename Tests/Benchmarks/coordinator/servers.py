@@ -10,6 +10,7 @@ import urllib.request
 from . import contenders, processes
 
 JARS = "/usr/share/java"
+STANDALONE_TICK_MS = 2000
 
 
 def four_letter_word(port, word):
@@ -61,7 +62,7 @@ class ZooKeeper(Members):
             home = os.path.join(directory, f"zookeeper-{index + 1}")
             os.makedirs(os.path.join(home, "data"))
             settings = {
-                "tickTime": 2000,
+                "tickTime": STANDALONE_TICK_MS,
                 "dataDir": os.path.join(home, "data"),
                 "clientPort": client_ports[index],
                 "clientPortAddress": "127.0.0.1",

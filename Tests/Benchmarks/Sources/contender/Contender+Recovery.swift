@@ -18,7 +18,7 @@ extension Contender {
         var observers: [Task<[Double], Never>] = []
         var leaders: [Task<Int, Never>] = []
         for index in 0..<(request.sessions ?? 1) {
-            let client = try await sessions.connect(waitingLimit: 1_000)
+            let client = try await sessions.connect(waitingLimit: 1_000, tick: request.tickMs.map { .milliseconds($0) })
             clients.append(client)
             observers.append(Task { await connections(of: client, since: start) })
             if request.leads == true {

@@ -39,6 +39,8 @@ struct Request: Codable, Sendable {
     var start: Double?
     /// If `true`, each client also leads an election of its own.
     var leads: Bool?
+    /// The servers' tick time, if the clients are to be configured with it.
+    var tickMs: Int?
     /// The calls per second of all tasks together.
     var rate: Double?
     /// The keys that successive calls use instead of new ones.

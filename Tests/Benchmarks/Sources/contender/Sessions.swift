@@ -25,10 +25,11 @@ actor Sessions {
     }
 
     /// Returns a client outside the pool, which uses all servers by default.
-    func connect(to server: String? = nil, waitingLimit: Int?) async throws -> ZooKeeperClient {
+    func connect(to server: String? = nil, waitingLimit: Int?, tick: Duration? = nil) async throws -> ZooKeeperClient {
         var configuration = ZooKeeperClient.Configuration(
             servers: server ?? servers.joined(separator: ","), behaviorVersion: behavior)
         configuration.sessionTimeout = timeout
+        configuration.tickTime = tick
         configuration.sessionFile = getenv("ZOOKEEPER_SESSION_FILE").map { SessionFile(path: String(cString: $0)) }
         configuration.logger.logLevel = .error
         configuration.maximumWaitingCalls = waitingLimit
