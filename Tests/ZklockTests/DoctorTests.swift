@@ -47,8 +47,8 @@ import Testing
     }
 
     @Test func versionsThatLetClientsDeleteWithoutPermissionAreDetected() {
-        let versions = [[3, 8, 0], [3, 9, 5], [3, 9, 6], [3, 9, 10], [3, 10, 0]]
-        #expect(versions.filter(ServerResponse.mayDeleteWithoutPermission) == [[3, 8, 0], [3, 9, 5]])
+        let versions = [[3, 7, 2], [3, 8, 6], [3, 8, 7], [3, 9, 5], [3, 9, 6], [3, 9, 10], [3, 10, 0]]
+        #expect(versions.filter(ServerResponse.mayDeleteWithoutPermission) == [[3, 7, 2], [3, 8, 6], [3, 9, 5]])
     }
 
     @Test func childCountAtContainerRemovalRateGetsAdvice() {

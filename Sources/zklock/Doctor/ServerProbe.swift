@@ -120,8 +120,11 @@ struct ServerResponse {
         !version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 5] : [3, 9, 4])
     }
 
-    /// Whether the version may accept `deleteContainer` from a client, a request for which it checks no ACL.
-    static func mayDeleteWithoutPermission(_ version: [Int]) -> Bool { version.lexicographicallyPrecedes([3, 9, 6]) }
+    /// Whether the version may accept `deleteContainer` from a client, a request for which it checks no ACL
+    /// (CVE-2026-79993).
+    static func mayDeleteWithoutPermission(_ version: [Int]) -> Bool {
+        version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 7] : [3, 9, 6])
+    }
 
     /// The versions that the tests run on.
     static let testedVersions = "3.8.0 and 3.9.5"
