@@ -63,9 +63,11 @@ struct ConnectString: Hashable, Sendable {
 
     /// Explains a semicolon, which can come from a line of `zoo.cfg`, separate hosts, or begin the options of a JDBC URL.
     private static func semicolonProblem(in text: String) -> String {
-        let hosts = text.prefix { $0 != "/" }
-        if let problem = hosts.split(whereSeparator: ";, ".contains).compactMap(colonProblem).first { return problem }
-        if hosts.contains(";"), !hosts.contains("=") { return "separate hosts with ',' in '\(text.printable)'" }
+        let hosts = String(text.prefix { $0 != "/" })
+        // An option may be a password, so neither it nor anything after it is quoted.
+        let items = hosts.split(whereSeparator: ";, ".contains).prefix { !$0.contains("=") || $0.hasPrefix("server.") }
+        if let problem = items.compactMap(colonProblem).first { return problem }
+        if hosts.contains(";"), !hosts.contains("=") { return "separate hosts with ',' in '\(hosts.printable)'" }
         let start = String(text.prefix { $0 != ";" })
         return "unexpected ';' after '\(start.printable)': use host:port,host:port/chroot, without options"
     }

@@ -72,6 +72,12 @@ import ZooKeeperTestKit
         #expect(error?.detail.contains("quorum") == text.contains(":2888:3888"), "\(error?.detail ?? "")")
     }
 
+    @Test(arguments: ["a:1;b:2/app;password=secret", "a:1;password=a:b:secret", "a[::1];password=secret::]:"])
+    func errorOmitsOptions(text: String) {
+        let error = #expect(throws: ZooKeeperError.self) { try ConnectString(text) }
+        #expect(error?.detail.contains("secret") == false, "\(error?.detail ?? "")")
+    }
+
     /// The error may end up in a log.
     @Test(arguments: [
         "shop:secret@zk1:2181", "zk://shop:secret@zk1:2181", "zk1:2181,shop:secret@zk2", "shop:secret,1@zk1:2181",
