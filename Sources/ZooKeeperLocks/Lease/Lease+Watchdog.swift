@@ -109,7 +109,9 @@ private final class Watchdog: Sendable {
                 // count as a holder's, for which the session leaves a silent server in time.
                 if case let nodes = contender.nodes, nodes != current.monitored.nodes {
                     current.monitored.ids.forEach(session.stopMonitoring)
-                    current.monitored = (nodes, nodes.map { session.startMonitoring($0, onEnd: { _ in }) })
+                    let isConfirmed = contender.configuration.waitsForConfirmedLease
+                    let ids = nodes.map { session.startMonitoring($0, confirmed: isConfirmed, onEnd: { _ in }) }
+                    current.monitored = (nodes, ids)
                 }
                 mayHavePassed = !current.monitored.ids.allSatisfy(session.isMonitoring)
             }
