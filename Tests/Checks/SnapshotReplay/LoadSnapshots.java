@@ -10,6 +10,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.apache.zookeeper.data.StatPersisted;
 import org.apache.zookeeper.server.DataNode;
 import org.apache.zookeeper.server.DataTree;
+import org.apache.zookeeper.server.EphemeralType;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 import org.apache.zookeeper.server.persistence.TxnLog;
 import org.apache.zookeeper.server.persistence.Util;
@@ -55,13 +56,8 @@ public final class LoadSnapshots {
         return Util.getZxidFromName(snapshot.getName(), "snapshot");
     }
 
-    /** Describes each znode that listings can reach. The cversion determines a path's next sequence number. */
-    private static Map<String, String> describe(DataTree tree, String path, Map<String, String> nodes) {
-        DataNode node = tree.getNode(path);
-        if (node == null) {
-            nodes.put(path, "listed, but missing");
-            return nodes;
-        }
+    /** Describes a znode. The cversion determines a path's next sequence number. */
+    private static String describe(DataTree tree, DataNode node) {
         StatPersisted stat = node.stat;
         String acl;
         try {
@@ -69,19 +65,35 @@ public final class LoadSnapshots {
         } catch (RuntimeException failure) {
             acl = failure.toString();
         }
-        nodes.put(path, String.format("data %d, czxid %x, version %d, cversion %d, owner %x, %s",
+        return String.format("data %d, czxid %x, version %d, cversion %d, owner %x, %s",
                 Arrays.hashCode(node.getData()), stat.getCzxid(), stat.getVersion(), stat.getCversion(),
-                stat.getEphemeralOwner(), acl.replace("\n", "")));
+                stat.getEphemeralOwner(), acl.replace("\n", ""));
+    }
+
+    /** Describes each znode that listings can reach. */
+    private static Map<String, String> describe(DataTree tree, String path, Map<String, String> nodes) {
+        DataNode node = tree.getNode(path);
+        if (node == null) {
+            nodes.put(path, "listed, but missing");
+            return nodes;
+        }
+        nodes.put(path, describe(tree, node));
         for (String child : node.getChildren()) {
             describe(tree, (path.equals("/") ? "" : path) + "/" + child, nodes);
         }
         return nodes;
     }
 
-    /** Returns whether a contender or a claim's marker exists, but is not listed. The manual describes this. */
-    private static boolean isOmission(String path, DataTree tree, Map<String, String> listed) {
-        return !listed.containsKey(path) && tree.getNode(path) != null
-                && path.matches(".*/_c_[^/]*[0-9]{10}|.*/attempts/[^/]+/[^/]+");
+    /**
+     * Returns whether the replay bug explains why no listing reaches a znode, in a case that the manual describes. The znode
+     * must exist, its parent must have been created after the snapshot began, and it must be a contender, a claim's marker
+     * or a container's child.
+     */
+    private static boolean isKnownOmission(String path, DataTree tree, File snapshot) {
+        DataNode parent = tree.getNode(path.substring(0, path.lastIndexOf('/')));
+        return tree.getNode(path) != null && parent != null && parent.stat.getCzxid() > zxid(snapshot)
+                && (path.matches(".*/_c_[^/]*[0-9]{10}|.*/attempts/[^/]+/[^/]+")
+                        || parent.stat.getEphemeralOwner() == EphemeralType.CONTAINER_EPHEMERAL_OWNER);
     }
 
     /** Returns whether a path lacks only the sequence numbers of its last children, which an omission causes too. */
@@ -115,13 +127,17 @@ public final class LoadSnapshots {
                 continue;
             }
             Map<String, String> found = describe(tree, "/", new TreeMap<>());
+            // An omitted znode is compared like any other.
+            for (String path : expected.keySet()) {
+                if (!found.containsKey(path) && isKnownOmission(path, tree, snapshot)) {
+                    found.put(path, describe(tree, tree.getNode(path)));
+                    omissions++;
+                }
+            }
             TreeSet<String> paths = new TreeSet<>(expected.keySet());
             paths.addAll(found.keySet());
             paths.removeIf(path -> String.valueOf(expected.get(path)).equals(String.valueOf(found.get(path))));
             int differences = paths.size();
-            paths.removeIf(path -> isOmission(path, tree, found));
-            omissions += differences - paths.size();
-            differences = paths.size();
             paths.removeIf(path -> repeatsNumbers(found.get(path), expected.get(path)));
             repeats += differences - paths.size();
             differing += paths.isEmpty() ? 0 : 1;
