@@ -71,8 +71,11 @@ private actor Instance {
     @Test(arguments: CalledRecipe.allCases.filter { $0 != .changePermits && $0 != .changeStripes })
     func grantIsReturnedWhereverItsTaskHangs(recipe: CalledRecipe) async throws {
         let lines = Recorder<String>()
-        try await withThrowingDiscardingTaskGroup { group in
-            for jobs in 1...(recipe == .job ? 24 : 8) { group.addTask { try await hang(recipe, after: jobs, lines) } }
+        // More than eight clients at a time can overload a slow process until their leases expire.
+        for first in recipe == .job ? [1, 9, 17] : [1] {
+            try await withThrowingDiscardingTaskGroup { group in
+                for jobs in first..<first + 8 { group.addTask { try await hang(recipe, after: jobs, lines) } }
+            }
         }
         try await lines.line(containing: "did not start the work in time")
     }
