@@ -65,7 +65,8 @@ struct BatchClaimServerTests {
                         try await ZooKeeperClient.with(configuration) { client in
                             let jobs = try client.batchClaim("/jobs")
                             while true {
-                                let rest = Self.items(600).filter { !Set(owners.all).contains($0) }
+                                let done = Set(owners.all)
+                                let rest = Self.items(600).filter { !done.contains($0) }
                                 if rest.isEmpty { return }
                                 let batch = try await jobs.claim(rest, upTo: 20)
                                 for item in batch.items where !owners.all.contains(item.id) { owners.append(item.id) }
