@@ -34,7 +34,9 @@ struct ConnectString: Hashable, Sendable {
             throw invalid("control character at byte \(offset) of '\(start.printable)'")
         }
         if text.contains("://") {
-            throw invalid("remove the scheme from '\(text.printable)': use host:port,host:port/chroot")
+            // The options of a JDBC URL may include a password.
+            let start = String(text.prefix { $0 != ";" })
+            throw invalid("remove the scheme from '\(start.printable)': use host:port,host:port/chroot")
         }
         if text.contains(";") { throw invalid(Self.semicolonProblem(in: text)) }
 
@@ -64,7 +66,7 @@ struct ConnectString: Hashable, Sendable {
     /// Explains a semicolon, which can come from a line of `zoo.cfg`, separate hosts, or begin the options of a JDBC URL.
     private static func semicolonProblem(in text: String) -> String {
         let hosts = String(text.prefix { $0 != "/" })
-        // An option may be a password, so neither it nor anything after it is quoted.
+        // An option may be a password, so nothing is quoted from the first `name=value` on, except for `server.N`.
         let items = hosts.split(whereSeparator: ";, ".contains).prefix { !$0.contains("=") || $0.hasPrefix("server.") }
         if let problem = items.compactMap(colonProblem).first { return problem }
         if hosts.contains(";"), !hosts.contains("=") { return "separate hosts with ',' in '\(hosts.printable)'" }

@@ -72,7 +72,10 @@ import ZooKeeperTestKit
         #expect(error?.detail.contains("quorum") == text.contains(":2888:3888"), "\(error?.detail ?? "")")
     }
 
-    @Test(arguments: ["a:1;b:2/app;password=secret", "a:1;password=a:b:secret", "a[::1];password=secret::]:"])
+    @Test(arguments: [
+        "a:1;b:2/app;password=secret", "a:1;password=a:b:secret", "a[::1];password=secret::]:",
+        "jdbc:hive2://a:1/;password=secret",
+    ])
     func errorOmitsOptions(text: String) {
         let error = #expect(throws: ZooKeeperError.self) { try ConnectString(text) }
         #expect(error?.detail.contains("secret") == false, "\(error?.detail ?? "")")
