@@ -243,6 +243,9 @@ import _ZooKeeperMutex
                             await lease.release()
                             return "granted"
                         case .failure(LockError.timedOut): return "timed out"
+                        // On a busy machine, the timeout can expire before the call's turn to send a request.
+                        case .failure(LockError.session(let error)) where error.diagnosis == .backlog:
+                            return "timed out"
                         case .failure(LockError.cancelled): return "cancelled"
                         case .failure(let error): return "\(error)"
                         }
