@@ -31,6 +31,13 @@ struct ResultRemoval: Sendable {
     private struct Deletion: Sendable {
         var operations: [(path: NodePath, version: Int32)]
         var hasResult: Bool
+
+        /// Removes the operation on `path` if that is a result's lock, whose container the servers can delete at any time.
+        mutating func omitLock(at path: NodePath) -> Bool {
+            guard hasResult, operations.count == 3, operations[1].path == path else { return false }
+            operations.remove(at: 1)
+            return true
+        }
     }
 
     private struct Candidate: Sendable {
@@ -126,8 +133,12 @@ struct ResultRemoval: Sendable {
         case 0 where deletion.hasResult: break
         case 1:
             let lock = path.appending(unchecked: RunOnce.lockName)
-            guard let (data, stat) = try await client.getIfExists(lock), stat.ephemeralOwner == 0,
-                ParentData(data).isDisposable(data) || data.isEmpty && deletion.hasResult
+            guard let (data, stat) = try await client.getIfExists(lock) else {
+                // The other child is an application's, unless the servers have just deleted the lock's container.
+                guard deletion.hasResult, try await client.exists(path)?.numChildren == 1 else { return nil }
+                break
+            }
+            guard stat.ephemeralOwner == 0, ParentData(data).isDisposable(data) || data.isEmpty && deletion.hasResult
             else { return nil }
             deletion.operations.append((lock, stat.version))
         default: return nil
@@ -142,7 +153,8 @@ struct ResultRemoval: Sendable {
         while !deletions.isEmpty {
             try fence.lease?.checkHeld()
             var transaction = Transaction()
-            for (path, version) in deletions.flatMap(\.operations) { transaction.delete(path, version: version) }
+            let operations = deletions.flatMap(\.operations)
+            for (path, version) in operations { transaction.delete(path, version: version) }
             do throws(ZooKeeperError) {
                 _ = try await client.commit(fence.guard(transaction))
                 return deletions.count(where: \.hasResult)
@@ -159,6 +171,7 @@ struct ResultRemoval: Sendable {
                     takeover.resolve(())
                     return 0
                 }
+                if error.code == .noNode, deletions[owners[failed]].omitLock(at: operations[failed].path) { continue }
                 deletions.remove(at: owners[failed])
                 guard error.code == .notAuthorized else { continue }
                 firstDenial.resolve(.session(error))

@@ -57,6 +57,35 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The servers can delete a lock's empty container at any time.
+    @Test(arguments: [false, true], [false, true])
+    func resultIsRemovedAlthoughItsLockDisappears(afterReads: Bool, isUsedAgain: Bool) async throws {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { slow, interceptor in
+            try await ensemble.with { client, _ in
+                let lock = try NodePath("/keys/b/lock")
+                for name in ["a", "b", "c"] { try await client.runOnce("/keys/\(name)").run { _ in } }
+                try await client.ensureExists(lock)
+                interceptor.setRule {
+                    if case .get(lock, _) = $0, !afterReads { return .pause }
+                    return $0.operations.contains(.delete(lock, version: 0)) ? .pause : .forward
+                }
+                let removal = Task { try await slow.removeRunOnceResults(under: "/keys", olderThan: .zero) }
+                try await waitUntil { !interceptor.held.isEmpty }
+                try await client.delete(lock)
+                // A caller arrives just before the transaction that no longer deletes the lock.
+                let result = try NodePath("/keys/b/result")
+                interceptor.resume { $0.operations.contains(.delete(result, version: 0)) ? .pause : .forward }
+                try await waitUntil(within: .seconds(30)) { !interceptor.held.isEmpty }
+                let lease = isUsedAgain ? try await client.lock(lock).acquire() : nil
+                interceptor.resume()
+                #expect(try await removal.value == (isUsedAgain ? 2 : 3))
+                #expect((try await slow.exists(result) != nil) == isUsedAgain)
+                await lease?.release()
+            }
+        }
+    }
+
     @Test func missingPermissionIsThrownAfterTheOtherResultsAreRemoved() async throws {
         try await InterceptedEnsemble().with { client, _ in
             for name in ["a", "b", "c"] { try await client.runOnce("/keys/\(name)").run { _ in } }
