@@ -1,3 +1,4 @@
+#if os(Linux)
 #if canImport(Glibc)
 import Glibc
 #elseif canImport(Musl)
@@ -6,7 +7,6 @@ import Musl
 
 /// A kernel timer that kills this process. It needs no thread, and also fires while the process is stopped.
 package struct KillTimer: Sendable {
-    #if os(Linux) && !PORTABLE
     /// The boot clock's reading at ``Uptime/origin``. A delay between the two reads can only make a sample too small.
     private static let origin: Duration = (0..<3).reduce(.zero) { best, _ in
         var time = timespec()
@@ -49,17 +49,9 @@ package struct KillTimer: Sendable {
     package func fire() { kill(getpid(), SIGKILL) }
 
     package func delete() { timer_delete(timer_t(bitPattern: id)) }
-    #else
-    package init(for path: NodePath) throws(ZooKeeperError) {
-        throw Self.error(path, "a watchdog needs Linux; run the process in a Linux container, or use fencing instead")
-    }
-
-    package func arm(at deadline: Uptime) {}
-    package func fire() {}
-    package func delete() {}
-    #endif
 
     private static func error(_ path: NodePath, _ detail: String) -> ZooKeeperError {
         ZooKeeperError(.unimplemented, operation: "withWatchdog", path: path, detail: detail)
     }
 }
+#endif
