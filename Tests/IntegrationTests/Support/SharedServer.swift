@@ -20,6 +20,8 @@ enum SharedServer {
                 // Delay container cleanup, which would interfere with tests that compare the state after each step.
                 configuration.containerCheckInterval = .seconds(3600)
                 configuration.additionalSettings["maxSessionTimeout"] = "30000"
+                // Before Java 18, the server decodes a digest password as ASCII if no locale is set.
+                configuration.jvmOptions = ["-Dfile.encoding=UTF-8"]
                 try await TestServer.with(configuration) { server in
                     continuation.yield(server)
                     // Suspend until the process exits. The server's watchdog process then cleans up.
