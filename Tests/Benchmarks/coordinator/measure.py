@@ -357,7 +357,7 @@ class Bench:
         return answers
 
     def instruction_round(self, workload, number):
-        """By valgrind, which runs one thread at a time: the same on every machine, and on a busy one. As with allocations, what more
+        """By valgrind, which runs one thread at a time: the same on every idle machine. As with allocations, what more
         work costs is counted, here by two processes."""
         answers = {}
         for entry in self.able(workload):

@@ -20,8 +20,8 @@ RATE = 300
 SESSIONS = 3
 KEYS = 20
 TWIN_SHARE = 0.1
-# By the number of servers.
-WARM_UP_SECONDS = {1: 8, 3: 12}
+# By the number of servers. Three servers on two cores are too slow for the full rate until their code is compiled.
+WARM_UP_SECONDS = {1: 8, 3: 40}
 FAULT_AT_SECONDS = 4
 # A call counts towards the rate only if it succeeds this soon after it was due, which excludes a backlog.
 PROMPT_SECONDS = 0.25
