@@ -26,6 +26,8 @@ DELETIONS_PER_TRANSACTION = 500
 # Timers and the order of the threads add instructions by chance, so a quick run compares the lowest of this many samples with a limit.
 # It stops at the first one that is within the limit.
 GUARDED_SAMPLES = 3
+# Without fair scheduling, the kernel picks the next thread, so the count depends on the machine's speed and load.
+CALLGRIND = ("valgrind", "--tool=callgrind", "--fair-sched=yes", "--callgrind-out-file=/dev/null")
 
 
 def say(text):
@@ -357,8 +359,8 @@ class Bench:
         return answers
 
     def instruction_round(self, workload, number):
-        """By valgrind, which runs one thread at a time: the same on every idle machine. As with allocations, what more
-        work costs is counted, here by two processes."""
+        """By valgrind, which runs one thread at a time: nearly the same on every machine, even a busy one. As with allocations,
+        what more work costs is counted, here by two processes."""
         answers = {}
         for entry in self.able(workload):
             try:
@@ -382,10 +384,7 @@ class Bench:
         counts = []
         for times in (1, 4):
             log = os.path.join(self.directory, f"{entry.name}-{workload.name}-{times}")
-            wrapped = dataclasses.replace(
-                entry,
-                command=["valgrind", "--tool=callgrind", "--callgrind-out-file=/dev/null", f"--log-file={log}", *entry.command],
-            )
+            wrapped = dataclasses.replace(entry, command=[*CALLGRIND, f"--log-file={log}", *entry.command])
             contender = self.start(wrapped, f"{entry.name}-{workload.name}")
             whole = {**request, "path": f"/bench/{entry.name}/{workload.name}", "omits_times": True}
             if unit:
