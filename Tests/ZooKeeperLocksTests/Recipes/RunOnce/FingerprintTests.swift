@@ -2,6 +2,7 @@ import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeperLocks
 
