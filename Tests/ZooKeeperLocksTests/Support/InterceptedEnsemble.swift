@@ -16,6 +16,8 @@ struct InterceptedEnsemble {
             case pause
             /// Reports an unknown outcome without forwarding the request.
             case lose
+            /// Forwards the request, but reports an unknown outcome.
+            case loseResponse
         }
 
         private struct State {
@@ -38,12 +40,29 @@ struct InterceptedEnsemble {
             }
         }
 
-        fileprivate func submit(_ request: Request, _ forward: @escaping @Sendable () -> Void) -> TransportError? {
-            let verdict = state.withLock { $0.rule }(request)
-            if case .reject(let code) = verdict { return TransportError(code: code, mayBeExecuted: false) }
-            if case .lose = verdict { return TransportError(code: .connectionLost, mayBeExecuted: true) }
+        /// Reports an unknown outcome for the next request that changes a znode, and pauses all later requests.
+        func pauseAfterLosingNextWrite(isExecuted: Bool) {
+            let isLost = Locked(false)
+            resume { request in
+                if isLost.withLock({ $0 }) { return .pause }
+                guard request.changesZnodes else { return .forward }
+                isLost.withLock { $0 = true }
+                return isExecuted ? .loseResponse : .lose
+            }
+        }
+
+        fileprivate func submit(_ request: Request, _ id: RequestID, to transport: MemoryTransport) -> TransportError? {
+            switch state.withLock({ $0.rule })(request) {
+            case .reject(let code): return TransportError(code: code, mayBeExecuted: false)
+            case .lose: return TransportError(code: .connectionLost, mayBeExecuted: true)
+            case .loseResponse:
+                _ = transport.submit(request, .unassigned)
+                return TransportError(code: .connectionLost, mayBeExecuted: true)
+            case .pause: state.withLock { $0.held = $0.held ?? [] }
+            case .forward: break
+            }
+            let forward: @Sendable () -> Void = { _ = transport.submit(request, id) }
             state.withLock { state in
-                if case .pause = verdict, state.held == nil { state.held = [] }
                 if state.held == nil { forward() } else { state.held?.append((request, forward)) }
             }
             return nil
@@ -63,7 +82,7 @@ struct InterceptedEnsemble {
         }
 
         func submit(_ request: Request, _ id: RequestID) -> TransportError? {
-            interceptor.submit(request) { [inner] in _ = inner.submit(request, id) }
+            interceptor.submit(request, id, to: inner)
         }
 
         func close() { inner.close() }
@@ -128,6 +147,11 @@ extension Request {
         case .commit(let operations): operations
         default: []
         }
+    }
+
+    var changesZnodes: Bool {
+        guard case .commit(let operations) = self else { return isWrite }
+        return operations.contains { if case .check = $0 { false } else { true } }
     }
 
     /// The number of contenders' znodes that the request creates.

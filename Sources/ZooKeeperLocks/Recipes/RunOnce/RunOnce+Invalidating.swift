@@ -11,39 +11,71 @@ extension RunOnce {
     /// ``value(timeout:isolation:file:line:_:)``. Those methods do not sync by default, because it costs an extra round
     /// trip.
     ///
-    /// The call retries after connection loss, for up to the client's request timeout.
+    /// The call retries after connection loss, for up to the client's request timeout. A retry does not invalidate
+    /// work that began after the call had taken effect.
     ///
     /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if the result's znode contains
-    ///   another application's data, or one of the errors common to all requests. If `outcomeIsUnknown` is set, call
-    ///   this method again.
+    ///   another application's data, or one of the errors common to all requests. If `outcomeIsUnknown` is set, the
+    ///   call may have taken effect. A second call is a separate invalidation, which also discards any newer result.
     public func invalidate() async throws(ZooKeeperError) {
         let run = RandomUUID.next()
         let record = RunOnceRecord(.invalidated, run: run, owner: .current(label: options.label)).data
         let plan = CallPlan(within: client.configuration.requestTimeout)
-        // The first conflict brings the server up to date, so the next two are writes that follow this call. The later
-        // of them is an invalidation, or the result of a computation that began after the earlier one.
-        var conflicts = 0
-        while conflicts < 3 {
+        var baseline: RunOnceSnapshot?
+        var mayHaveWritten = false
+
+        func attempt() async throws(ZooKeeperError) {
+            // A stale baseline would make earlier writes look as if they had followed this call.
+            if baseline == nil { try await client.sync(result) }
+            let snapshot = try await readResultForWriting()
+            // An earlier attempt wrote this record, but its response was lost.
+            if snapshot.record?.run == run { return }
+            if let baseline, snapshot.isIndependent(of: baseline) { return }
+            baseline = baseline ?? snapshot
             do throws(ZooKeeperError) {
-                return try await plan.repeating(until: plan.deadline?.instant) { () async throws(ZooKeeperError) in
-                    let snapshot = try await readResultForWriting()
-                    // An earlier attempt wrote this record, but its response was lost.
-                    if snapshot.record?.run == run { return }
-                    if snapshot.exists {
-                        try await client.set(result, data: record, version: snapshot.version)
-                    } else {
-                        try await client.create(result, data: record, acl: options.acl)
-                    }
-                }
+                try await replace(snapshot, with: record)
+            } catch {
+                if error.outcomeIsUnknown { mayHaveWritten = true }
+                throw error
+            }
+        }
+
+        // Each conflict is another write, and two of those make the record independent of the baseline.
+        for _ in 0..<2 {
+            do throws(ZooKeeperError) {
+                return try await plan.repeating(until: plan.deadline?.instant, attempt)
             } catch {
                 switch error.code {
                 // If the path does not exist, there is no result or computation to invalidate.
                 case .noNode where error.operation == "create": return
                 // Another client changed the znode first, possibly by storing a result, so try again.
-                case .noNode, .nodeExists, .badVersion: conflicts += 1
-                default: throw error
+                case .noNode, .nodeExists, .badVersion: continue
+                default:
+                    var failure = error
+                    failure.outcomeIsUnknown = mayHaveWritten
+                    throw failure
                 }
             }
         }
+    }
+
+    private func replace(_ snapshot: RunOnceSnapshot, with record: [UInt8]) async throws(ZooKeeperError) {
+        if snapshot.exists {
+            try await client.set(result, data: record, version: snapshot.version)
+        } else {
+            try await client.create(result, data: record, acl: options.acl)
+        }
+    }
+}
+
+extension RunOnceSnapshot {
+    /// Returns whether the result of `earlier` is gone, and no computation that was in progress then can store one.
+    ///
+    /// That is true after a deletion or two writes. The first write can be the result of such a computation, but the
+    /// second is an invalidation, or belongs to a computation that began after the first.
+    fileprivate func isIndependent(of earlier: RunOnceSnapshot) -> Bool {
+        // The transaction that creates the znode can also raise its version.
+        guard earlier.exists else { return zxid > creationZxid }
+        return creationZxid != earlier.creationZxid || version &- earlier.version >= 2
     }
 }

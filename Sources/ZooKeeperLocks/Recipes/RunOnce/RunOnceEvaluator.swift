@@ -8,6 +8,8 @@ struct RunOnceSnapshot: Hashable, Sendable {
     var version: Int32
     /// Whether the znode contains another application's data.
     var isForeign = false
+    /// The ID of the transaction that created the znode, or 0 if it does not exist.
+    var creationZxid: Int64 = 0
 
     /// The snapshot of a znode that does not exist.
     static let missing = RunOnceSnapshot(record: nil, timestamp: .init(zxid: 0, time: 0), version: -1)
@@ -25,6 +27,7 @@ struct RunOnceSnapshot: Hashable, Sendable {
     init(_ data: [UInt8], _ stat: Stat) {
         self.init(
             record: RunOnceRecord(data), timestamp: .init(zxid: stat.mzxid, time: stat.mtime), version: stat.version)
+        creationZxid = stat.czxid
         isForeign = record == nil && !RunOnceRecord.mayReplace(data)
     }
 }
