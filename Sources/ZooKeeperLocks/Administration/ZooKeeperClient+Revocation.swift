@@ -27,15 +27,26 @@ extension ZooKeeperClient {
                     detail: "the reason exceeds the limit of \(RevocationRequest.maximumReasonLength) bytes"))
         }
         let request = RevocationRequest.current(reason: reason)
+        // The data that a write with an unknown outcome may have replaced.
+        var unconfirmed: [UInt8]?
         return try await withRetries(entry) { () async throws(ZooKeeperError) in
             guard let (data, stat) = try await dataIfExists(of: entry) else { return .success(false) }
-            // An earlier attempt wrote the request, but its response was lost.
-            if RevocationRequest(contenderData: data) == request { return .success(true) }
+            let stored = RevocationRequest(contenderData: data)
+            if stored == request { return .success(true) }
+            // A later request may have replaced this one, and must not be replaced in turn.
+            if let unconfirmed, stored != nil, stored != RevocationRequest(contenderData: unconfirmed) {
+                return .success(true)
+            }
             guard let updated = request.added(to: data, of: entry.naming) else {
                 return .failure(.notRevocable(entry.lock, Holder(entry)))
             }
-            // Check the version to avoid overwriting another request or a write by the contender itself.
-            try await set(entry.node, data: updated, version: stat.version)
+            do throws(ZooKeeperError) {
+                // Check the version to avoid overwriting another request or a write by the contender itself.
+                try await set(entry.node, data: updated, version: stat.version)
+            } catch {
+                if error.outcomeIsUnknown { unconfirmed = data }
+                throw error
+            }
             return .success(true)
         }
     }

@@ -42,7 +42,7 @@ extension JobControl {
     ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
     public func withdrawRequest() async throws(ZooKeeperError) {
-        try await change("run") { control, _ in
+        try await change("run", isSuperseded: JobControlRecord.hasTakenRequest) { control, _ in
             if let request = control.request { control.reject(request, reason: nil) }
         }
     }

@@ -46,7 +46,7 @@ public struct JobControl: Sendable {
         let now = clock.now.milliseconds
         var (attempts, blocker, failure): (Int, Task<Void, any Error>?, ZooKeeperError?) = (0, nil, nil)
         do throws(ZooKeeperError) {
-            try await change("pause") { control, _ in
+            try await change("pause", isSuperseded: JobControlRecord.hasChangedPause) { control, _ in
                 attempts += 1
                 if attempts == 2 { blocker = blockRuns() }
                 control.beginPause(pause, at: now)
@@ -75,7 +75,9 @@ public struct JobControl: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
     public func resume() async throws(ZooKeeperError) {
-        try await change("resume") { control, _ in control.endPause(at: clock.now.milliseconds) }
+        try await change("resume", isSuperseded: JobControlRecord.hasChangedPause) { control, _ in
+            control.endPause(at: clock.now.milliseconds)
+        }
     }
 
     /// Deletes the job's record, history, pause and pending request. It has no effect if there is no job at ``path``.
@@ -84,8 +86,11 @@ public struct JobControl: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `notEmpty` if a run is in progress or about to start.
     public func remove() async throws(ZooKeeperError) {
+        // The znodes that a transaction with an unknown outcome may have deleted.
+        var unconfirmed: Set<Int64>?
         try await repeating("remove") { () async throws(ZooKeeperError) in
             let state = try await store.readState()
+            if unconfirmed?.isDisjoint(with: state.creationZxids) == true { return true }
             var transaction = Transaction()
             func delete<Value>(_ stored: Stored<Value>) {
                 if let version = stored.version { transaction.delete(store.node(of: Value.self), version: version) }
@@ -99,23 +104,41 @@ public struct JobControl: Sendable {
                 throw error(
                     .notEmpty, "remove", "a run is in progress; stop the job's instances, or wait for it to end")
             }
-            return try await store.commitUnlessChanged(transaction)
+            do throws(ZooKeeperError) {
+                return try await store.commitUnlessChanged(transaction)
+            } catch {
+                if error.outcomeIsUnknown { unconfirmed = state.creationZxids }
+                throw error
+            }
         }
     }
 
     /// Changes the control znode. `change` is called again after a conflict or a lost response.
-    func change(_ operation: String, _ change: (inout JobControlRecord, JobState) throws(ZooKeeperError) -> Void)
-        async throws(ZooKeeperError)
-    {
+    ///
+    /// - Parameter isSuperseded: Returns whether the fields that `change` writes have changed since an earlier record.
+    ///   After a lost response, the call then counts as having preceded that change, which a repetition would undo.
+    func change(
+        _ operation: String, isSuperseded: ((JobControlRecord) -> (_ earlier: JobControlRecord) -> Bool)? = nil,
+        _ change: (inout JobControlRecord, JobState) throws(ZooKeeperError) -> Void
+    ) async throws(ZooKeeperError) {
         var conflicting: JobState?
+        // The record that a write with an unknown outcome may have replaced.
+        var unconfirmed: JobControlRecord?
         try await repeating(operation) { () async throws(ZooKeeperError) in
             let state = try await readState(afterConflictWith: conflicting.take())
             guard state.exists else { throw missingJob(operation) }
             let old = state.control.value ?? JobControlRecord()
+            if let unconfirmed, isSuperseded?(old)(unconfirmed) == true { return true }
+
             var new = old
             try change(&new, state)
             guard new != old else { return true }
-            if try await store.replace(state.control, with: new, acl: nil) { return true }
+            do throws(ZooKeeperError) {
+                if try await store.replace(state.control, with: new, acl: nil) { return true }
+            } catch {
+                if error.outcomeIsUnknown { unconfirmed = old }
+                throw error
+            }
             conflicting = state
             return false
         }
@@ -173,6 +196,10 @@ public struct JobControl: Sendable {
 
 extension JobState {
     var exists: Bool { control.value != nil || record.value != nil }
+
+    fileprivate var creationZxids: Set<Int64> {
+        Set([control.creationZxid, history.creationZxid, record.creationZxid].compactMap { $0 })
+    }
 }
 
 extension ScheduledJob {

@@ -40,6 +40,15 @@ struct JobControlRecord: JobData {
     /// The times of the current pause, or else of the previous one, for instances that were busy or not running then.
     var latestPause: PauseTimes? { pauseTimes ?? pause.map { PauseTimes(start: $0.owner.entered) } }
 
+    /// Returns whether the job has been paused or resumed since `earlier` was read.
+    func hasChangedPause(since earlier: JobControlRecord) -> Bool {
+        if pause != earlier.pause { return true }
+        return pauseTimes != nil && pauseTimes != earlier.pauseTimes
+    }
+
+    /// Returns whether a request has been started, rejected or withdrawn since `earlier` was read.
+    func hasTakenRequest(since earlier: JobControlRecord) -> Bool { takenRequests > earlier.takenRequests }
+
     mutating func beginPause(_ new: Pause, at now: Int64) {
         pauseTimes = pause == nil ? PauseTimes(start: now) : latestPause
         pause = new

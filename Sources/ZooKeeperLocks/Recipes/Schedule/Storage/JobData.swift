@@ -53,10 +53,14 @@ struct Stored<Value: JobData>: Sendable {
     var value: Value?
     /// `nil` if the znode does not exist.
     var version: Int32?
+    /// The ID of the transaction that created the znode, or `nil` if it did not exist when it was read.
+    var creationZxid: Int64?
 }
 
 extension Stored {
     init(_ contents: (data: [UInt8], stat: Stat)?, at node: NodePath) throws(ZooKeeperError) {
-        self.init(value: try Value(contents?.data ?? [], at: node), version: contents?.stat.version)
+        self.init(
+            value: try Value(contents?.data ?? [], at: node), version: contents?.stat.version,
+            creationZxid: contents?.stat.czxid)
     }
 }
