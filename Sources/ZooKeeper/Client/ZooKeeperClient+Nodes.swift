@@ -198,12 +198,26 @@ extension ZooKeeperClient {
                 continue
             case .failure(let failure) where failure.code == .connectionLost && mayRepeat:
                 continue
+            case .failure(let failure) where failure.isStaleRead && mayRepeat:
+                try await waitToRepeatRead(operation, path, by: deadline)
             case .failure(let failure):
                 var error = failure.error(operation: operation, path: path)
                 if failure.code == .requestTimedOut { error.causeOfTimeout = keeper.outages.obstacle?.code }
                 throw error
             }
         }
+    }
+
+    /// Pauses until the session has repeated its catch-up write, and throws if the read has no time left.
+    private func waitToRepeatRead(_ operation: String, _ path: NodePath?, by deadline: ContinuousClock.Instant)
+        async throws(ZooKeeperError)
+    {
+        // The next attempt reports a cancellation.
+        try? await Task.sleep(until: min(.now + Session.catchUpRetryDelay, deadline))
+        guard .now >= deadline else { return }
+        var error = RequestFailure(.requestTimedOut).error(operation: operation, path: path)
+        error.causeOfTimeout = keeper.outages.obstacle?.code
+        throw error
     }
 
     func unexpectedResponse(_ request: Request) -> ZooKeeperError {

@@ -58,6 +58,8 @@ package struct RequestFailure: Error, Hashable, Sendable {
     var passwordFlaw: PasswordFlaw?
     /// See ``TransportError/lacksIdentity``.
     var lacksIdentity: Bool = false
+    /// Whether the session has discarded the response; see ``staleRead``.
+    var isStaleRead: Bool = false
     package var failedOperation: Int?
     package var detail: String
 
@@ -128,4 +130,11 @@ package protocol RequestOwner: AnyObject, Sendable {
 extension RequestFailure {
     /// The failure of a request that was not sent because its ``RequestOwner`` had ended.
     package static let withdrawn = RequestFailure(.connectionLost, wasNeverSent: true)
+
+    /// The failure of a read that may have overtaken the catch-up write. Its code makes the recipes pause and read again.
+    static var staleRead: RequestFailure {
+        var failure = RequestFailure(.throttled)
+        failure.isStaleRead = true
+        return failure
+    }
 }

@@ -20,6 +20,9 @@ extension Session {
         }
     }
 
+    /// The pause after a server has rejected the write temporarily.
+    static let catchUpRetryDelay: Duration = .milliseconds(100)
+
     /// Call this on each new connection, before the parked requests are sent. The server holds them behind the write.
     func catchUpIfNeeded() {
         guard core.withLock(\.freshness) != .current else { return }
@@ -29,13 +32,15 @@ extension Session {
 
     /// A quorum agrees on a failed check too, so this needs neither a permission nor an existing chroot.
     private func sendCatchUpWrite() {
-        submitWithoutParking(.commit([.check(.root, version: nil)]), within: timeout) { [reference] result in
+        // After a timeout, the session would ignore the response, and so distrust the reads that follow it.
+        let unlimited = Duration.seconds(Int64.max).bounded
+        submitWithoutParking(.commit([.check(.root, version: nil)]), within: unlimited) { [reference] result in
             guard case .failure(let failure) = result, failure.code.isTransient else {
                 reference.session?.core.withLock { $0.freshness = .current }
                 return
             }
             guard failure.code != .connectionLost else { return }
-            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { reference.session?.sendCatchUpWrite() }
+            TimerThread.shared.schedule(at: .now + Self.catchUpRetryDelay) { reference.session?.sendCatchUpWrite() }
         }
     }
 }

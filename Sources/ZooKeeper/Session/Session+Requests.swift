@@ -291,7 +291,9 @@ extension Session {
             if isEvent ? failure != .connectionLost : core.requests.count == 0 { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
             mayBeStale = core.freshness.recordResult(of: details, failure: failure)
-            if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
+            if let watch = details.watch {
+                followers = core.watches.recordResponse(watch, failure: failure, isStale: mayBeStale)
+            }
             if completion != nil, failure.map(\.isServerResponse) ?? true {
                 core.lease.recordResponse(
                     from: details.start, to: now, isQuorumWrite: details.isWrite && failure == nil)
@@ -304,8 +306,12 @@ extension Session {
         }
         guard let details = completed else { return }
         metrics?.recordRequest(isWrite: details.isWrite, duration: now - details.start)
+        if mayBeStale {
+            completion?(.failure(.staleRead))
+            for handler in followers { handler(.failure(.staleRead)) }
+            return
+        }
         switch result {
-        case _ where mayBeStale: completion?(.failure(RequestFailure(.throttled)))
         case .success(let reply): completion?(.success(reply))
         case .failure(let error): completeFailedRequest(error, details, completion)
         }

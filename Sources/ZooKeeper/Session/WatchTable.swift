@@ -123,15 +123,21 @@ struct WatchTable {
     /// Records the response to the request that carried the watch. The response determines whether the transport
     /// registers the watch: for a missing znode, `exists` registers one but `get` does not.
     ///
+    /// - Parameter isStale: Whether the session discards the response. The transport still registers the watch, but a
+    ///   subscriber needs another response, because the watch could report a change that the session already knows.
     /// - Returns: The handlers of the other subscribers that are waiting for the same response.
     @discardableResult
-    mutating func recordResponse(_ id: WatchID, failure: ZooKeeperError.Code?) -> [ResponseHandler] {
+    mutating func recordResponse(_ id: WatchID, failure: ZooKeeperError.Code?, isStale: Bool = false)
+        -> [ResponseHandler]
+    {
         let following = followers.isEmpty ? [] : followers.removeValue(forKey: id.key) ?? []
         change(id.key) { [connection] entry in
-            let isWatchSet = failure == nil || (failure == .noNode && entry.target.list == .exists)
+            let isRegistered = failure == nil || (failure == .noNode && entry.target.list == .exists)
+            let isWatchSet = isRegistered && !isStale
             var isKnown = entry.recordResponse(id.subscriber, isWatchSet: isWatchSet)
             if entry.recordResponse(following, isWatchSet: isWatchSet) { isKnown = true }
-            if isKnown, isWatchSet { (entry.isSet, entry.connection) = (true, connection) }
+            if isKnown, isRegistered { entry.isSet = true }
+            if isKnown, isWatchSet { entry.connection = connection }
         }
         removeIfUnused(id.key)
         // Release the dictionary's storage, which may have grown to thousands of entries in a one-off burst.

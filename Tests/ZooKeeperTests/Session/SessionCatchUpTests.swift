@@ -80,6 +80,32 @@ import _ZooKeeperMutex
         #expect(operations == ["commit", "commit", "get"])
     }
 
+    @Test func writeDoesNotTimeOutWhileItsConnectionLasts() throws {
+        reconnect()
+        let deadline = try #require(session.core.withLock { $0.requests.earliestDeadline })
+        #expect(deadline - .now > Session.testTimeout * 100)
+    }
+
+    @Test func watchOfAReadThatOvertakesTheWriteIsNotShared() throws {
+        let (events, responses) = (Counter(), Recorder<Bool>())
+        func join() throws -> (id: WatchID, progress: Session.WatchProgress) {
+            try session.joinWatch(
+                on: .root, child: "head", handler: { _ in events.add() },
+                onResponse: { responses.append((try? $0.get()) != nil) })
+        }
+        reconnect()
+        let watch = try join().id
+        submit(.get(try NodePath("/head"), watch: watch))
+        #expect(try join().progress == .requested)
+        try respond(to: 0, with: .throttled)
+        try respond(to: 1)
+
+        #expect(responses.all == [false])
+        #expect(try join().progress == .needsRequest)
+        session.fired(watch, .deleted)
+        #expect(events.value == 0)
+    }
+
     @Test func readThatOvertakesAThrottledWriteFailsUntilThatWriteIsRepeated() async throws {
         reconnect { submit() }
         try respond(to: 0, with: .throttled)
