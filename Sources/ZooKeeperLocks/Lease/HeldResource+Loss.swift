@@ -10,20 +10,24 @@ struct LossHandler: Sendable {
 
 /// The first step of a loss, which ends the holder's event streams and cancels its bodies.
 struct HolderStop: Sendable {
+    /// The bounds of the time that one stream gets to end. A shorter time would also expire on a busy machine. The
+    /// cancellation could then overtake the `lost` event, which the stream's reader would never receive.
+    private static let minimumStreamTime: Duration = .milliseconds(25)
+    private static let maximumStreamTime: Duration = .milliseconds(150)
+
     let reason: LossReason
     let streamKeys: [Int]
     let handlers: [@Sendable (LossReason) -> Void]
 
     /// Ends the streams, and then cancels the bodies. Resuming a stream's reader can block indefinitely at a thread limit,
     /// so a timer cancels them if one stream takes a quarter of the stop margin.
-    ///
-    /// A shorter limit would also expire on a busy machine, and the reader whose stream is just ending could miss the loss.
     func perform(on client: ZooKeeperClient, endStream: (Int) -> Void) {
         let cancel: @Sendable () -> Void = { for handler in handlers { handler(reason) } }
         defer { cancel() }
         guard !streamKeys.isEmpty else { return }
         let timeout = client.sessionTimeout
-        let limit = min(client.configuration.stopMargin ?? timeout / 20, timeout / 4, .milliseconds(600)) / 4
+        let stopMargin = min(client.configuration.stopMargin ?? timeout / 20, timeout / 4)
+        let limit = min(max(stopMargin / 4, Self.minimumStreamTime), Self.maximumStreamTime)
         for key in streamKeys {
             let timer = TimerThread.leaseDeadlines.schedule(atUptime: .now + limit, cancel)
             endStream(key)

@@ -99,6 +99,23 @@ import _ZooKeeperMutex
         }
     }
 
+    @Test func streamGetsTimeToEndEvenWithoutAStopMargin() async throws {
+        var configuration = InterceptedEnsemble.patient
+        configuration.stopMargin = .zero
+        try await MemoryEnsemble.allowingLongSessions().with(configuration) { client in
+            let lease = try await client.lock("/lock").acquire()
+            readers.start(lease.events)
+            try await waitUntil { readers.isIdle }
+            readers.blocksNextResume.withLock { $0 = true }
+            let (start, stop) = (ContinuousClock.now, Promise<ContinuousClock.Instant>())
+            _ = lease.holder.addLossHandler(LossHandler(stop: { _ in stop.resolve(.now) }))
+            DetachedThread.start("test") { lease.holder.endEarly(.heldTooLong) }
+            #expect(await stop.value() - start >= .milliseconds(25))
+            readers.release()
+            await lease.release()
+        }
+    }
+
     @Test(
         arguments: Kind.allCases, [LossReason.leaseExpired, .sessionExpired, .nodeDeleted, .heldTooLong, .clientClosed])
     func bodyIsCancelledAndReceivesTheLossOnce(kind: Kind, reason: LossReason) async throws {
