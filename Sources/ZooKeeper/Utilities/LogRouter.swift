@@ -10,10 +10,21 @@ extension Logger {
         _ level: Level, _ message: Message, metadata: Metadata = [:], file: String = #fileID,
         function: String = #function, line: UInt = #line
     ) {
-        guard level >= logLevel else { return }
-        // The provider usually reads task-local values, which the logging thread lacks.
-        let provided = withUnsafeCurrentTask { $0 == nil ? nil : metadataProvider?.get() }
-        let metadata = metadata.adding(provided)
+        var metadata = metadata
+        if withUnsafeCurrentTask(body: { $0 != nil }) {
+            guard level >= logLevel else { return }
+            // The provider usually reads task-local values, which the logging thread lacks.
+            metadata = metadata.adding(metadataProvider?.get())
+        }
+        enqueue(level, message, metadata: metadata, file: file, function: function, line: line)
+    }
+
+    /// Queues a message for the logging thread without running any of the application's code. Even reading the log level
+    /// can block, if the handler guards it with the mutex under which it writes.
+    package func enqueue(
+        _ level: Level, _ message: Message, metadata: Metadata, file: String = #fileID, function: String = #function,
+        line: UInt = #line
+    ) {
         LogRouter.shared.write {
             log(level: level, message, metadata: metadata, file: file, function: function, line: line)
         }

@@ -36,16 +36,15 @@ final class LossLog: Sendable {
 
     init(_ logger: Logger) { self.logger = logger }
 
+    /// The holder has not been stopped yet, so this method must not call the logger's handler or metadata provider.
     func report(_ loss: LostHold) {
-        guard logger.logLevel <= .warning else { return }
         let (group, now) = (LossLogLimiter.Group(recipe: loss.recipe, name: loss.name), Uptime.now)
         let verdict = limiter.withLock { $0.record(LossCause(loss.reason), in: group, at: now) }
         if verdict == .count(isFirst: true) {
             TimerThread.shared.schedule(at: .now + Self.summaryDelay) { self.logSummary() }
         }
         let level: Logger.Level = verdict == .log ? .warning : .debug
-        guard logger.logLevel <= level else { return }
-        logger.report(level, "\(loss.subject), because \(loss.reason.explanation)", metadata: loss.metadata(at: now))
+        logger.enqueue(level, "\(loss.subject), because \(loss.reason.explanation)", metadata: loss.metadata(at: now))
     }
 
     private func logSummary() {

@@ -10,9 +10,22 @@ private final class RepeatedLog: Sendable {
 extension ZooKeeperClient {
     /// Logs a message that one outage can cause for thousands of locks. Beyond the limit for lost locks, it has the debug
     /// level.
+    func reportLimited(_ level: Logger.Level, _ message: StaticString, metadata: Logger.Metadata) {
+        let line = limit(level, message)
+        configuration.logger.report(line.level, line.message, metadata: metadata)
+    }
+
+    /// Does the same with the context of the task that acquired the lock. It runs none of the application's code, because
+    /// the caller may still have to stop other holders.
     func reportLimited(
-        _ level: Logger.Level, _ message: StaticString, context: Logger.Metadata? = nil, metadata: Logger.Metadata
+        _ level: Logger.Level, _ message: StaticString, context: Logger.Metadata?, metadata: Logger.Metadata
     ) {
+        let line = limit(level, message)
+        configuration.logger.enqueue(line.level, line.message, metadata: metadata.adding(context))
+    }
+
+    private func limit(_ level: Logger.Level, _ message: StaticString) -> (level: Logger.Level, message: Logger.Message)
+    {
         let (text, now, limit) = (message.description, Uptime.now, LossLogLimiter.limitPerGroup)
         let count = attachments.value(of: RepeatedLog.self) { RepeatedLog() }.windows.withLock { windows in
             var window =
@@ -22,7 +35,6 @@ extension ZooKeeperClient {
             return window.count
         }
         let ending = count == limit ? "; for a few seconds, further cases are logged only at the debug level" : ""
-        configuration.logger.report(
-            count > limit ? .debug : level, "\(text)\(ending)", metadata: metadata.adding(context))
+        return (count > limit ? .debug : level, "\(text)\(ending)")
     }
 }
