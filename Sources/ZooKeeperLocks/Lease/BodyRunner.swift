@@ -166,7 +166,5 @@ extension Lease: BodyRunner {
 
     func checkCancelledWork() {}
 
-    func release(after end: BodyEnd) async { await release() }
-
     var endsWithService: Bool { contender.configuration.bodyEndsAtShutdown && !contender.configuration.bodyIsService }
 }

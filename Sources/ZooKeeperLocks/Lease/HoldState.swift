@@ -18,6 +18,10 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// The steps of a loss that no thread has begun yet.
     private var pending: (stop: Bool, report: Bool) = (false, false)
     var bodyStage = BodyStage.notStarted
+    /// Whether the lease has ended while a watchdog was running, so that the last watchdog releases the lock.
+    private(set) var isLeftToWatchdogs = false
+    /// The number of `withWatchdog` closures that are running.
+    var watchdogCount: Int32 = 0
     var collection = GrantCollection.collected
     /// Set if the resource was lost without a body, and so is deleted even if the session recovers.
     var finalValidity: Uptime?
@@ -49,7 +53,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// finish the stream.
     mutating func add(_ stream: Stream) -> Int? {
         if let loss { stream.yield(.lost(loss)) }
-        guard loss == nil, !isReleased else { return nil }
+        guard loss == nil, !isReleased, !isLeftToWatchdogs else { return nil }
         if let stickyEvent { stream.yield(stickyEvent) }
         lastKey += 1
         streams[lastKey] = stream
@@ -117,6 +121,16 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// Returns the loss handlers, which can retain the holder, so that the caller frees them outside the mutex.
     mutating func removeLossHandlers() -> SmallDictionary<Int, LossHandler> {
         exchange(&lossHandlers, with: SmallDictionary())
+    }
+
+    /// Postpones the release, and returns the streams to finish. Returns `nil` if no watchdog needs the lock.
+    mutating func leaveToWatchdogs() -> [Stream]? {
+        guard watchdogCount > 0, !isReleased else { return nil }
+        isLeftToWatchdogs = true
+        // The steps of a loss finish the streams, after they have delivered its event.
+        guard loss == nil else { return [] }
+        defer { streams = [:] }
+        return Array(streams.values)
     }
 
     /// The streams to finish, timers to cancel and handlers to call after a release.

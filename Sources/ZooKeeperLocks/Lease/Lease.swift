@@ -52,7 +52,11 @@ public final class Lease: Sendable {
     func deferRelease() -> Bool { deferral.addUser() }
 
     /// Balances a successful call of ``deferRelease()``.
-    func allowRelease() { if deferral.removeUser() { holder.requestRelease() } }
+    func allowRelease() {
+        guard deferral.removeUser() else { return }
+        if holder.leaveReleaseToWatchdogs() { return }
+        holder.requestRelease()
+    }
 
     /// Whether this lease joined another lease, and therefore ends when that lease does.
     var isNested: Bool { nestedRelease != nil }
@@ -179,10 +183,20 @@ public final class Lease: Sendable {
     /// released only when that call has ended. Inside a body that has lost its lease, this method does not wait for the
     /// server.
     public func release() async {
-        if let nestedRelease {
-            nestedRelease.resolve(())
-            return
-        }
-        if deferral.requestRelease() { await holder.release() }
+        if end() { await holder.release() }
+    }
+
+    /// Releases the lock at the end of a body. Unlike ``release()``, this keeps it while a watchdog's closure runs.
+    func release(after _: BodyEnd) async {
+        guard end() else { return }
+        if holder.leaveReleaseToWatchdogs() { return }
+        await holder.release()
+    }
+
+    /// Ends this lease, and returns whether the caller must release the lock.
+    private func end() -> Bool {
+        guard let nestedRelease else { return deferral.requestRelease() }
+        nestedRelease.resolve(())
+        return false
     }
 }

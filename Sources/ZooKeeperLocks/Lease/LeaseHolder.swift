@@ -18,6 +18,11 @@ protocol LeaseHolder: HeldResource where Event == LeaseEvent {
 
     /// Releases the lock, and waits up to one second for the cleanup if any is needed.
     func release() async
+
+    /// Makes the last running watchdog release the lock. Returns `false` if the caller must do so itself.
+    ///
+    /// It is a requirement so that the compiler specializes it for each type.
+    func leaveReleaseToWatchdogs() -> Bool
 }
 
 extension LeaseHolder {

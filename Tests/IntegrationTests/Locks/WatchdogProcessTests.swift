@@ -176,6 +176,36 @@ import _ZooKeeperProcessControl
         outcome.expectExit(after: "threw-lost")
     }
 
+    @Test(arguments: ["lock", "leader", "job", "turn", "nested"])
+    func closureThatOutlivesItsCancelledBodyKeepsTheLock(recipe: String) async throws {
+        let outcome = try await run("outlives-\(recipe)-end", sessionTimeout: 30)
+        outcome.expectNoOverlap()
+        outcome.expectExit(after: "returned")
+        #expect(try outcome.lastStep.time > outcome.first("event").time + Self.margin, .timing)
+    }
+
+    @Test func leaseThatRecoveredInsideItsStopMarginSurvivesASecondStall() async throws {
+        let outcome = try await run("twoStalls", sessionTimeout: 12) { holder in
+            let process = try await holder.waitFor("step").process
+            func waitUnlessKilled(for word: Substring) async throws {
+                try await waitUntil(every: .milliseconds(20)) {
+                    kill(process, 0) != 0 || holder.lines.contains { $0.word == word }
+                }
+            }
+            await holder.proxy.freeze()
+            try await waitUnlessKilled(for: "late")
+            await holder.proxy.thaw()
+            try await waitUnlessKilled(for: "recovered")
+            await holder.proxy.freeze(on: .open)
+        }
+        #expect(outcome.lines.contains { $0.word == "recovered" }, .timing("the first stall must not kill"))
+        outcome.expectExit(after: "threw-lost")
+    }
+
+    @Test func timerThatCannotBeDeletedDoesNotFireAfterItsClosure() async throws {
+        try await run("timerCannotBeDeleted").expectExit(after: "returned")
+    }
+
     // MARK: The lease expires
 
     @Test(arguments: ["stuck", "suspended", "acquired", "threadLimit"])
@@ -206,7 +236,10 @@ import _ZooKeeperProcessControl
 
     // MARK: The client gives up the lock
 
-    @Test(arguments: ["maximumHold", "maximumTerm", "turn", "shutdown"])
+    @Test(arguments: [
+        "maximumHold", "maximumTerm", "turn", "shutdown", "outlives-lock-limit", "outlives-leader-limit",
+        "outlives-job-limit", "outlives-turn-limit", "outlives-nested-shutdown", "outlives-turn-shutdown",
+    ])
     func holderIsKilledBeforeItsClientGivesUpTheLock(scenario: String) async throws {
         let outcome = try await run(scenario, sessionTimeout: 6)
         outcome.expectKill()
@@ -219,7 +252,7 @@ import _ZooKeeperProcessControl
 
     // MARK: The lock may have passed on
 
-    @Test(arguments: ["released", "closed", "expired"])
+    @Test(arguments: ["released", "closed", "expired", "outlives-lock-release", "timerCannotBeMoved"])
     func holderIsKilledOneStopMarginAfterItsLeaseHasEnded(scenario: String) async throws {
         try await run(scenario, sessionTimeout: 30).expectKill(oneMarginAfter: "event")
     }
@@ -255,6 +288,10 @@ import _ZooKeeperProcessControl
 
     @Test func closureDoesNotRunWithoutATimer() async throws {
         try await expectRejection("noTimer", "threw-misconfigured", "ulimit -i")
+    }
+
+    @Test func closureDoesNotRunIfItsTimerCannotBeSet() async throws {
+        try await expectRejection("timerCannotBeSet", "threw-misconfigured", "timer_settime")
     }
 
     @Test(

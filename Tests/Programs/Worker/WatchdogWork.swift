@@ -19,6 +19,7 @@ struct WatchdogWork: Work {
             ? Logger(label: "blocked") { _ in BlockedLogHandler() }
             : Logger(label: "worker", factory: StreamLogHandler.standardError(label:))
         configuration.stopMargin = min(configuration.sessionTimeout / 10, .seconds(1))
+        if scenario == "twoStalls" { configuration.stopMargin = configuration.sessionTimeout / 8 }
     }
 
     func run(_ client: ZooKeeperClient) async throws {
@@ -71,6 +72,23 @@ struct WatchdogWork: Work {
             var limit = rlimit()
             setrlimit(__rlimit_resource_t(__RLIMIT_SIGPENDING.rawValue), &limit)
             try await lock.withLock(hang)
+        case "timerCannotBeSet":
+            SystemCall.timerSettime.deny()
+            try await lock.withLock { lease in try lease.withWatchdog { step(lease) } }
+        case "timerCannotBeMoved":
+            try await lock.withLock { lease in
+                await hang(lease) {
+                    SystemCall.timerSettime.deny()
+                    await lease.release()
+                }
+            }
+        case "timerCannotBeDeleted":
+            SystemCall.timerDelete.deny()
+            try await lock.withLock { lease in try lease.withWatchdog { step(lease) } }
+            // A timer that had remained armed would fire during this pause.
+            try await Task.sleep(for: client.sessionTimeout)
+        case "twoStalls": try await recoverInsideStopMargin(lock)
+        case _ where scenario.hasPrefix("outlives-"): try await outliveBody(client, limit: limit)
         default: exit(64)
         }
     }
@@ -112,6 +130,88 @@ struct WatchdogWork: Work {
     }
 
     // MARK: Scenarios
+
+    /// Cancels a body whose closure then continues on its own thread. The scenario is `outlives-RECIPE-ENDING`.
+    private func outliveBody(_ client: ZooKeeperClient, limit: Duration) async throws {
+        let words = scenario.split(separator: "-")
+        let (recipe, ending) = (words[1], words[2])
+        let (started, mayEnd) = (Promise<Lease>(), Promise<Void>())
+        let call = Task {
+            try await hold(recipe, on: client, limit: ending == "limit" ? limit : nil) { lease in
+                DetachedThread.start("steps") {
+                    try? lease.withWatchdog {
+                        step(lease)
+                        started.resolve(lease)
+                        work(lease) { mayEnd.current == nil }
+                    }
+                }
+                _ = await Promise<Void>().valueUnlessCancelled()
+            }
+        }
+        let lease = await started.value()
+        call.cancel()
+        _ = await call.result
+
+        log("event")
+        switch ending {
+        case "end":
+            // This is two stop margins.
+            try await Task.sleep(for: .seconds(2))
+            mayEnd.resolve(())
+            return await client.shutDown()
+        case "shutdown": client.cancelRun()
+        case "release": await lease.release()
+        default: break
+        }
+        await Promise<Void>().value()
+    }
+
+    private func hold(
+        _ recipe: Substring, on client: ZooKeeperClient, limit: Duration?, _ body: @Sendable (Lease) async -> Void
+    ) async throws {
+        var options = DistributedLock.Options(maximumHold: limit)
+        switch recipe {
+        case "leader": try await client.election("/lock", options: .init(maximumTerm: limit)).run { await body($0) }
+        case "job":
+            let job = try client.schedule("/lock", on: .every(.seconds(1)), options: .init(maximumHold: limit))
+            try await job.run { await body($1) }
+        case "nested":
+            options.isReentrant = true
+            let lock = try client.lock("/lock", options: options)
+            try await lock.withLock { _ in try await lock.withLock { await body($0) } }
+        default:
+            if recipe == "turn" { options.fairness = .perProcess(maxConsecutive: 10, linger: .zero) }
+            try await client.lock("/lock", options: options).withLock { await body($0) }
+        }
+    }
+
+    /// Continues for a session timeout after a lost lease has recovered, with a write pending at almost all times.
+    private func recoverInsideStopMargin(_ lock: DistributedLock) async throws {
+        let (client, timeout) = (lock.client, lock.client.sessionTimeout)
+        func pause(while condition: () -> Bool) async {
+            while condition() { await Task { try? await Task.sleep(for: .milliseconds(10)) }.value }
+        }
+        let writer = Task.detached {
+            while true {
+                _ = try? await client.set("/", data: [])
+                try await Task.sleep(for: .milliseconds(100))
+            }
+        }
+        defer { writer.cancel() }
+        try await lock.withLock { lease in
+            try await lease.withWatchdog {
+                let settled = ContinuousClock.now + timeout * 0.7
+                await pause { .now < settled }
+                step(lease)
+                await pause { lease.isHeld }
+                step(lease)
+                let recovered = ContinuousClock.now + timeout
+                await pause { .now < recovered }
+                log("recovered")
+                await pause { .now < recovered + timeout }
+            }
+        }
+    }
 
     private func hangInTurn(_ client: ZooKeeperClient, limit: Duration) async throws {
         var options = DistributedLock.Options(maximumHold: limit)

@@ -14,7 +14,7 @@ import ZooKeeperTestKit
         await client.close()
     }
 
-    #if PORTABLE
+    #if !os(Linux)
     @Test func closureDoesNotRunOnOtherSystems() async throws {
         try await withClient { client in
             let error = await #expect(throws: LockError.self) {
@@ -39,6 +39,55 @@ import ZooKeeperTestKit
                     try await lease.withWatchdog { try await Task { throw Failure() }.value }
                 }
             }
+        }
+    }
+
+    /// Starts a task, and returns it once its watchdog's closure is running.
+    private func startClosure(under lease: Lease, _ work: @escaping @Sendable () async -> Void) async
+        -> Task<Void, any Error>
+    {
+        let hasBegun = Promise<Void>()
+        let task = Task.detached {
+            defer { hasBegun.resolve(()) }
+            try await lease.withWatchdog {
+                hasBegun.resolve(())
+                await work()
+            }
+        }
+        await hasBegun.value()
+        return task
+    }
+
+    @Test(arguments: HoldingRecipe.allCases) func lockIsKeptUntilTheLastClosureHasEnded(_ recipe: HoldingRecipe)
+        async throws
+    {
+        try await withClient { client in
+            let ends = [Promise<Void>(), Promise<Void>()]
+            var closures: [Task<Void, any Error>] = []
+            try await recipe.run(on: client) { lease in
+                for end in ends { closures.append(await startClosure(under: lease) { await end.value() }) }
+            }
+            for (end, closure) in zip(ends, closures) {
+                #expect(try await client.queue(of: recipe.queue()).entries.count == 1)
+                end.resolve(())
+                try await closure.value
+            }
+            try await waitUntil { try await client.queue(of: recipe.queue()).entries.isEmpty }
+        }
+    }
+
+    @Test func closureSeesTheEndOfItsBody() async throws {
+        try await withClient { client in
+            let closure = try await client.lock("/resource").withLock { lease in
+                await startClosure(under: lease) { [events = lease.events] in
+                    for await _ in events {}
+                    for await _ in lease.events {}
+                    #expect(throws: LockError.released(lease.path)) { try lease.checkHeld() }
+                    #expect(throws: LockError.released(lease.path)) { try lease.withWatchdog {} }
+                }
+            }
+            try await closure.value
+            try await waitForChildren(of: NodePath("/resource"), client, count: 0)
         }
     }
 

@@ -53,6 +53,11 @@ extension Session {
         core.withLock { $0.lease.monitoredNodes[id.key] != nil }
     }
 
+    /// Returns whether the znode is monitored and its grant has not ended.
+    package func holdsGrant(_ id: MonitoredNodeID) -> Bool {
+        core.withLock { $0.lease.monitoredNodes[id.key]?.onEnd != nil }
+    }
+
     package func stopMonitoring(_ id: MonitoredNodeID) {
         let monitoredNode = core.withLock { $0.lease.remove(id) }
         _ = monitoredNode

@@ -157,10 +157,11 @@ struct JobRunner {
 
     /// Decides again, because the wait for the lock may have lasted into another period, and makes the attempt.
     private mutating func attemptIfDue(holding lease: Lease, _ body: Body) async throws {
-        let limit = job.options.clock.flatMap { clock in
-            job.options.maximumHold.map { lease.limitHold(to: $0, on: clock) }
+        if let clock = job.options.clock, let maximumHold = job.options.maximumHold {
+            let limit = lease.limitHold(to: maximumHold, on: clock)
+            // The closure of a watchdog can keep the lock after this method has returned.
+            lease.holder.onRelease { limit.cancel() }
         }
-        defer { limit?.cancel() }
         while !isStopping {
             policy.beginRead(at: readClock())
             let state = try await job.ledger.read(holding: lease)

@@ -25,8 +25,9 @@ final class LocalTurn: LeaseHolder {
     var client: ZooKeeperClient { contender.client }
     var grant: (token: FencingToken, time: Uptime)? { (turn.token, start) }
 
-    /// Whether the turn was lost, or the task that ends it is cancelled. One of its writes may then still be in flight.
-    var wasInterrupted: Bool { Task.isCancelled || holdState.withLock { $0.loss != nil } }
+    /// Whether the turn was lost, the task that ends it is cancelled, or its body ended before its work did. One of its
+    /// writes may then still be in flight.
+    var wasInterrupted: Bool { Task.isCancelled || holdState.withLock { $0.loss != nil || $0.isLeftToWatchdogs } }
 
     func withHoldState<R: Sendable>(_ body: (inout HoldState<LeaseEvent>) -> R) -> R {
         holdState.withLock { body(&$0) }

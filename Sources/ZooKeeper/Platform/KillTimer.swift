@@ -1,3 +1,4 @@
+// This file is outside `Linux`, because the manifest omits that folder on a Mac even if the target is Linux.
 #if os(Linux)
 #if canImport(Glibc)
 import Glibc
@@ -14,6 +15,10 @@ package struct KillTimer: Sendable {
         return max(best, .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec) - (Uptime.now - .origin))
     }
 
+    private static let seccompRemedy: String =
+        "allow timer_create, timer_settime, timer_delete and kill in its seccomp profile"
+
+    private let path: NodePath
     /// The `timer_t`, which is a number in the form of a pointer.
     private let id: Int
 
@@ -31,27 +36,54 @@ package struct KillTimer: Sendable {
         guard timer_create(CLOCK_BOOTTIME, &event, &timer) == 0 else {
             throw Self.error(
                 path,
-                "this process cannot create a timer (\(String(cString: strerror(errno)))); raise `ulimit -i`, or allow "
-                    + "timer_create in its seccomp profile")
+                "this process cannot create a timer (\(String(cString: strerror(errno)))); raise `ulimit -i`, or "
+                    + Self.seccompRemedy)
         }
+        self.path = path
         id = Int(bitPattern: timer)
     }
 
     /// Replaces the deadline. It is absolute, so that a pause of the process during this call cannot postpone it.
-    package func arm(at deadline: Uptime) {
+    ///
+    /// If this method throws, the previous deadline remains.
+    package func arm(at deadline: Uptime) throws(ZooKeeperError) {
         let (seconds, attoseconds) = (Self.origin + (deadline - .origin)).components
         var setting = itimerspec()
         setting.it_value = timespec(tv_sec: Int(seconds), tv_nsec: Int(attoseconds / 1_000_000_000))
-        timer_settime(timer_t(bitPattern: id), TIMER_ABSTIME, &setting, nil)
+        guard timer_settime(timer_t(bitPattern: id), TIMER_ABSTIME, &setting, nil) == 0 else {
+            let cause = String(cString: strerror(errno))
+            throw Self.error(path, "this process cannot set a timer (\(cause)); \(Self.seccompRemedy)")
+        }
     }
 
     /// Kills the process before the calling thread can do anything else.
-    package func fire() { kill(getpid(), SIGKILL) }
+    package func fire() {
+        // If the call is denied, exit with the status that a shell reports for the signal.
+        if kill(getpid(), SIGKILL) != 0 { _exit(128 + SIGKILL) }
+    }
 
-    package func delete() { timer_delete(timer_t(bitPattern: id)) }
+    /// Deletes the timer, or at least disarms it if the deletion is denied.
+    package func delete() {
+        guard timer_delete(timer_t(bitPattern: id)) != 0 else { return }
+        var disarmed = itimerspec()
+        timer_settime(timer_t(bitPattern: id), 0, &disarmed, nil)
+    }
 
     private static func error(_ path: NodePath, _ detail: String) -> ZooKeeperError {
         ZooKeeperError(.unimplemented, operation: "withWatchdog", path: path, detail: detail)
     }
+}
+#else
+/// Replaces the kernel timer that kills this process, which only Linux has. Its initializer always throws.
+package struct KillTimer: Sendable {
+    package init(for path: NodePath) throws(ZooKeeperError) {
+        throw ZooKeeperError(
+            .unimplemented, operation: "withWatchdog", path: path,
+            detail: "a watchdog needs Linux; run the process in a Linux container, or use fencing instead")
+    }
+
+    package func arm(at deadline: Uptime) throws(ZooKeeperError) {}
+    package func fire() {}
+    package func delete() {}
 }
 #endif
