@@ -6,6 +6,7 @@ extension Lease {
     /// that happens, and what it does not prevent.
     ///
     /// If `body` runs on another thread and outlasts the `withLock` call, the client keeps the lock until `body` ends.
+    /// An explicit ``release()`` does not wait for it, and `maximumHold` still applies.
     ///
     /// ```swift
     /// try await lock.withLock { lease in

@@ -12,7 +12,7 @@ extension RunOnce {
     /// trip.
     ///
     /// The call retries after connection loss, for up to the client's request timeout. A retry does not invalidate
-    /// work that began after the call had taken effect.
+    /// work that began after the call had taken effect, unless the call created the first record and that was then removed.
     ///
     /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if the result's znode contains
     ///   another application's data, or one of the errors common to all requests. If `outcomeIsUnknown` is set, the
