@@ -27,14 +27,14 @@ extension ZooKeeperClient {
                     detail: "the reason exceeds the limit of \(RevocationRequest.maximumReasonLength) bytes"))
         }
         let request = RevocationRequest.current(reason: reason)
-        // The data that a write with an unknown outcome may have replaced.
-        var unconfirmed: [UInt8]?
+        // What a write with an unknown outcome may have replaced.
+        var unconfirmed: (request: RevocationRequest?, version: Int32)?
         return try await withRetries(entry) { () async throws(ZooKeeperError) in
             guard let (data, stat) = try await dataIfExists(of: entry) else { return .success(false) }
             let stored = RevocationRequest(contenderData: data)
             if stored == request { return .success(true) }
-            // A later request may have replaced this one, and must not be replaced in turn.
-            if let unconfirmed, stored != nil, stored != RevocationRequest(contenderData: unconfirmed) {
+            // After two writes, a later request may have replaced this one, and must not be replaced in turn.
+            if let unconfirmed, stat.version &- unconfirmed.version >= 2, stored != unconfirmed.request {
                 return .success(true)
             }
             guard let updated = request.added(to: data, of: entry.naming) else {
@@ -44,7 +44,7 @@ extension ZooKeeperClient {
                 // Check the version to avoid overwriting another request or a write by the contender itself.
                 try await set(entry.node, data: updated, version: stat.version)
             } catch {
-                if error.outcomeIsUnknown { unconfirmed = data }
+                if error.outcomeIsUnknown { unconfirmed = (stored, stat.version) }
                 throw error
             }
             return .success(true)

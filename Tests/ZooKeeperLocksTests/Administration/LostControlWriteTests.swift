@@ -54,6 +54,29 @@ import ZooKeeper
         }
     }
 
+    @Test func pauseThatHasLostAConflictIsRepeated() async throws {
+        try await withJob { job in
+            try await job.pause(reason: "first")
+            try await loseWrite(
+                isExecuted: false, of: { try await $0.pause(reason: "second") }, meanwhile: { try await job.resume() })
+            #expect(try await stored(job)?.pause?.reason == "second")
+        }
+    }
+
+    @Test func withdrawalLeavesTheRequestOfARecreatedJob() async throws {
+        try await withJob { job in
+            try await job.requestRun()
+            try await loseWrite {
+                try await $0.withdrawRequest()
+            } meanwhile: {
+                try await job.remove()
+                try await create(job)
+                try await job.requestRun()
+            }
+            #expect(try await stored(job)?.request != nil)
+        }
+    }
+
     @Test func withdrawalLeavesALaterRequest() async throws {
         try await withJob { job in
             try await job.requestRun()
@@ -82,7 +105,7 @@ import ZooKeeper
             let entry = try #require(try await client.queue(of: "/lock").entries.first)
             try await loseWrite(
                 isExecuted: isExecuted, of: { try await $0.client.revoke(entry, reason: "first") },
-                meanwhile: { if isExecuted { try await client.revoke(entry, reason: "second") } })
+                meanwhile: { try await client.revoke(entry, reason: "second") })
             let request = RevocationRequest(contenderData: try await client.get(lease.node).data)
             #expect(request?.reason == (isExecuted ? "second" : "first"))
             await lease.release()

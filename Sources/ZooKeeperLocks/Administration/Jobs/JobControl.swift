@@ -122,13 +122,16 @@ public struct JobControl: Sendable {
         _ change: (inout JobControlRecord, JobState) throws(ZooKeeperError) -> Void
     ) async throws(ZooKeeperError) {
         var conflicting: JobState?
-        // The record that a write with an unknown outcome may have replaced.
-        var unconfirmed: JobControlRecord?
+        var unconfirmed: UnconfirmedControlWrite?
         try await repeating(operation) { () async throws(ZooKeeperError) in
             let state = try await readState(afterConflictWith: conflicting.take())
             guard state.exists else { throw missingJob(operation) }
             let old = state.control.value ?? JobControlRecord()
-            if let unconfirmed, isSuperseded?(old)(unconfirmed) == true { return true }
+            if unconfirmed?.hasFailed(given: state.control) == true { unconfirmed = nil }
+            if let unconfirmed, let isSuperseded {
+                if unconfirmed.isForEarlierZnode(than: state.control) { return true }
+                if isSuperseded(old)(unconfirmed.basis.value ?? JobControlRecord()) { return true }
+            }
 
             var new = old
             try change(&new, state)
@@ -136,7 +139,10 @@ public struct JobControl: Sendable {
             do throws(ZooKeeperError) {
                 if try await store.replace(state.control, with: new, acl: nil) { return true }
             } catch {
-                if error.outcomeIsUnknown { unconfirmed = old }
+                if error.outcomeIsUnknown {
+                    let values = (unconfirmed?.values ?? []) + [new]
+                    unconfirmed = UnconfirmedControlWrite(basis: state.control, values: values)
+                }
                 throw error
             }
             conflicting = state
