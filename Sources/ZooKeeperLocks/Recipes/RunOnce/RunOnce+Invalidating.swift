@@ -11,13 +11,20 @@ extension RunOnce {
     /// ``value(timeout:isolation:file:line:_:)``. Those methods do not sync by default, because it costs an extra round
     /// trip.
     ///
-    /// The call retries after connection loss, for up to the client's request timeout. A retry does not invalidate
-    /// work that began after the call had taken effect, unless the call created the first record and that was then removed.
+    /// The call starts with a `sync`. After a connection loss, it retries that step and the invalidation for up to one
+    /// request timeout each. A retry does not invalidate work that began after the call had taken effect, unless the call
+    /// created the first record and that was then removed.
     ///
     /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if the result's znode contains
     ///   another application's data, or one of the errors common to all requests. If `outcomeIsUnknown` is set, the
     ///   call may have taken effect. A second call is a separate invalidation, which also discards any newer result.
     public func invalidate() async throws(ZooKeeperError) {
+        // A stale baseline would make earlier writes look as if they had followed this call.
+        let syncPlan = CallPlan(within: client.configuration.requestTimeout)
+        try await syncPlan.repeating(until: syncPlan.deadline?.instant) { () async throws(ZooKeeperError) in
+            try await client.sync(result)
+        }
+
         let run = RandomUUID.next()
         let record = RunOnceRecord(.invalidated, run: run, owner: .current(label: options.label)).data
         let plan = CallPlan(within: client.configuration.requestTimeout)
@@ -25,8 +32,6 @@ extension RunOnce {
         var mayHaveWritten = false
 
         func attempt() async throws(ZooKeeperError) {
-            // A stale baseline would make earlier writes look as if they had followed this call.
-            if baseline == nil { try await client.sync(result) }
             let snapshot = try await readResultForWriting()
             // An earlier attempt wrote this record, but its response was lost.
             if snapshot.record?.run == run { return }
