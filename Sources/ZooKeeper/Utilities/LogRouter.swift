@@ -25,6 +25,8 @@ extension Logger {
         _ level: Level, _ message: Message, metadata: Metadata, file: String = #fileID, function: String = #function,
         line: UInt = #line
     ) {
+        // The level has not been checked, so disabled messages could otherwise accumulate behind a blocked handler.
+        if level < .warning, LogRouter.shared.isCongested { return }
         LogRouter.shared.write {
             log(level: level, message, metadata: metadata, file: file, function: function, line: line)
         }
@@ -46,6 +48,9 @@ final class LogRouter: Sendable {
     }
 
     private let state = Locked(State())
+
+    /// Whether more messages are waiting than the loss of all of a session's locks can cause.
+    var isCongested: Bool { state.withLock { $0.queue.count >= 100_000 } }
 
     func write(_ body: @escaping @Sendable () -> Void) {
         let mustStart = state.withLock { state in
