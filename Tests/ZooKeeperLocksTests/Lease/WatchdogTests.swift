@@ -76,6 +76,21 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func lastAsyncClosureWaitsForTheRelease() async throws {
+        try await InterceptedEnsemble().with { client, link in
+            let mayEnd = Promise<Void>()
+            let closure = try await client.lock("/resource").withLock { lease in
+                await startClosure(under: lease) { await mayEnd.value() }
+            }
+            link.setRule { _ in .pause }
+            let start = ContinuousClock.now
+            mayEnd.resolve(())
+            try await closure.value
+            // Without a response, a release waits for about a second.
+            #expect(.now - start > .milliseconds(500))
+        }
+    }
+
     @Test func closureSeesTheEndOfItsBody() async throws {
         try await withClient { client in
             let closure = try await client.lock("/resource").withLock { lease in

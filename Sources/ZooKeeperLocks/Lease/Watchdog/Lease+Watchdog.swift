@@ -31,7 +31,20 @@ extension Lease {
     /// - Throws: The same errors as the synchronous form of this method.
     public func withWatchdog<R>(_ body: () async throws -> R) async throws -> R {
         let watchdog = try Watchdog(self)
-        defer { watchdog.stop() }
-        return try await body()
+        do {
+            let result = try await body()
+            await stop(watchdog)
+            return result
+        } catch {
+            await stop(watchdog)
+            throw error
+        }
+    }
+
+    /// Stops the watchdog. If that releases the lock, waits as the end of the body would have.
+    private func stop(_ watchdog: Watchdog) async {
+        let hasStartedRelease = watchdog.stop()
+        // The end of a turn need not release the process's contender.
+        if hasStartedRelease, contender.isReleased { await contender.release() }
     }
 }

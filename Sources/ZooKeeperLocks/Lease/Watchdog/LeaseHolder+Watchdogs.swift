@@ -1,21 +1,36 @@
+import Logging
+import ZooKeeper
+
 /// The closure of a watchdog can outlast the body that started it, and then keeps the lock. Nested leases share their
 /// holder, so its count includes their watchdogs.
 extension LeaseHolder {
     func addWatchdog() { withHoldState { $0.watchdogCount += 1 } }
 
-    /// Balances ``addWatchdog()``, and performs a release that has been left to the last watchdog.
-    func removeWatchdog() {
+    /// Balances ``addWatchdog()``, and starts a release that has been left to the last watchdog. Returns whether it did.
+    func removeWatchdog() -> Bool {
         let mustRelease = withHoldState { state in
             state.watchdogCount -= 1
             return state.watchdogCount == 0 && state.isLeftToWatchdogs
         }
-        if mustRelease { requestRelease() }
+        guard mustRelease else { return false }
+        return requestRelease()
     }
 
     func leaveReleaseToWatchdogs() -> Bool {
         guard let streams = withHoldState({ $0.leaveToWatchdogs() }) else { return false }
         // A closure may be waiting for the end of the lease.
         for stream in streams { stream.finish() }
+        warnIfKeptForLong()
         return true
+    }
+
+    private func warnIfKeptForLong() {
+        let timer = TimerThread.shared.schedule(at: .now + client.sessionTimeout) { [self] in
+            client.reportLimited(
+                .warning,
+                "a withWatchdog closure still keeps its lock a session timeout after its body ended; check whether it hangs or waits for that lock",
+                context: logContext, metadata: ["zookeeper.lock.path": "\(path)"])
+        }
+        onRelease { TimerThread.shared.cancel(timer) }
     }
 }

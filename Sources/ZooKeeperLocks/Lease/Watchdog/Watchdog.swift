@@ -60,13 +60,15 @@ final class Watchdog: Sendable {
         }
     }
 
-    func stop() {
-        guard let last = state.withLock({ $0.take() }) else { return }
+    /// Returns whether this call has started to release the lock, because the body had already ended.
+    @discardableResult
+    func stop() -> Bool {
+        guard let last = state.withLock({ $0.take() }) else { return false }
         timer.delete()
         WatchdogPoll.remove(self)
         last.removeHandlers()
         last.monitoredIDs.forEach(last.session.stopMonitoring)
-        last.lease.holder.removeWatchdog()
+        return last.lease.holder.removeWatchdog()
     }
 
     /// Moves the timer, and returns its deadline. It follows the rules of ``TimerThread/leaseDeadlines``.
