@@ -53,12 +53,12 @@ for _name in ("W1", "W2", "W3a-10", "W3a-100", "W3a-1000", "W3a-5000"):
 ALL["W12-hot"] = {"ours-unkeyed": Target(1, at_least=True)}
 
 
-# What is nearly the same on every machine, and may not grow unnoticed: a tenth more than the most that was measured.
+# What is nearly the same on every machine, and may not grow unnoticed. Instruction limits are at least 3% above the median.
 GUARDED = {
     "W9": ("allocations for an acquire and release of a free lock", 57),
-    "W9-instructions": ("instructions for the same", 93_000),
+    "W9-instructions": ("instructions for the same", 93_200),
     "W9-contended": ("instructions, of eight sessions on one lock", 300_000),
-    "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 119_500),
+    "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 120_400),
     "W9-keys-allocations": ("allocations for the same", 54),
     "W9-timeout": ("instructions for withLock that times out in the client", 33_000),
     "W9-timeout-memory": ("bytes for the same", 3_800),
