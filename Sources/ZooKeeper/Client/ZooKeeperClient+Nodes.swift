@@ -165,9 +165,7 @@ extension ZooKeeperClient {
         let mayRepeat = mayRepeat ?? request.isSafeToRetry
         return try await perform(request.operation, request.path, mayRepeat: mayRepeat) {
             session, deadline in
-            if !mayRepeat { session.core.withLock { $0.unrepeatableWrites += 1 } }
-            defer { if !mayRepeat { session.core.withLock { $0.unrepeatableWrites -= 1 } } }
-            return await session.performCounted(request, deadline: deadline)
+            await session.performCounted(request, deadline: deadline, isUnrepeatable: !mayRepeat)
         }
     }
 

@@ -1,38 +1,61 @@
-/// Limits the memory of requests whose callers have timed out or been cancelled.
+/// Limits a session's requests in flight. It is a pure value.
 ///
-/// A transport cannot take back a request, so it buffers an abandoned one until the server reads it. Above the limit,
-/// the session therefore parks new requests, which it can discard. This hardly delays a heartbeat or a release, because
-/// the server would have to process the abandoned requests first anyway.
+/// A server executes a session's requests in order, and a transport cannot take one back. A heartbeat therefore waits for
+/// all requests in flight, even those whose callers have stopped waiting. At the limit, the session parks new requests,
+/// so that a heartbeat can pass them, and a cancellation or a timeout can discard them.
 struct RequestBacklog {
-    private enum Phase { case sending, parking, resuming }
+    private enum Phase {
+        case sending
+        /// New requests must wait behind the parked ones.
+        case parking
+        /// The same, while the transport's thread is sending those.
+        case resuming
+    }
 
-    static let byteLimit = 8 << 20
+    /// A lower limit would reduce the throughput with a round trip of 50 ms, and a higher one would delay heartbeats.
+    static let countLimit: Int = 4096
+    /// The limit on the sum of ``Request/bufferedSize``. The last request may exceed it, so that one of any size fits.
+    static let byteLimit: Int = 2 << 20
 
-    private var phase = Phase.sending
-    /// The size of the abandoned requests that the transport has not completed.
-    private var sentBytes = 0
+    private var phase: Phase = .sending
+    private var sentCount: Int = 0
+    private var sentBytes: Int = 0
     /// The size of the parked requests that were cancelled since the last purge.
-    private var cancelledBytes = 0
+    private var cancelledBytes: Int = 0
+
+    var hasRoom: Bool { sentCount < Self.countLimit && sentBytes < Self.byteLimit }
 
     /// Whether new requests must be parked even if the session is connected.
-    var parksRequests: Bool { phase != .sending }
+    var parksRequests: Bool { phase != .sending || !hasRoom }
 
+    /// Whether requests are parked although no response is due that would resume them.
+    var isStalled: Bool { phase == .parking && sentCount == 0 }
+
+    /// Whether more is in flight than the renewal of the lease can account for.
+    var isBusy: Bool { sentCount > 8 || sentBytes > 128 << 10 }
+
+    /// Records that a request is passed to the transport. A credential has no size, and does not count.
     mutating func add(_ size: Int32) {
+        guard size > 0 else { return }
+        sentCount += 1
         sentBytes += Int(size)
-        if sentBytes > Self.byteLimit, phase == .sending { phase = .parking }
     }
 
-    mutating func remove(_ size: Int32) { sentBytes -= Int(size) }
-
-    /// Returns whether the caller must now send the parked requests.
-    mutating func beginResuming() -> Bool {
-        guard phase == .parking, sentBytes <= Self.byteLimit else { return false }
-        phase = .resuming
-        return true
+    /// Records that the transport has completed or rejected a request.
+    mutating func remove(_ size: Int32) {
+        guard size > 0 else { return }
+        sentCount -= 1
+        sentBytes -= Int(size)
     }
 
-    /// Records that no request is parked, so that a new one cannot overtake any.
-    mutating func finishResuming() { phase = .sending }
+    mutating func recordParked() { if phase == .sending { phase = .parking } }
+
+    /// Whether the session should send parked requests now, if it is connected.
+    var canResume: Bool { phase == .parking && hasRoom }
+
+    mutating func beginResuming() { phase = .resuming }
+
+    mutating func finishResuming(hasParkedRequests: Bool) { phase = hasParkedRequests ? .parking : .sending }
 
     /// Records that a parked request was cancelled, and returns whether to purge such requests now. A purge scans all
     /// parked requests, so the threshold grows with their number.

@@ -18,11 +18,17 @@ struct RequestTable {
 
     /// A request's metadata. It is stored separately from the completion so that it is cheap to copy.
     struct Details {
+        /// When the request was submitted.
         var start = Uptime.now
+        /// When it was passed to the transport, if it was parked first.
+        var resumed: Uptime?
         var deadline: Uptime
         var isWrite: Bool
         /// Whether the request was passed to the transport, in which case a server may have received it.
         var isSent: Bool
+        /// Whether its caller would get an unknown outcome if the connection ended.
+        var isUnrepeatable: Bool = false
+        var hasPassedParkedRequests: Bool = false
         /// See ``Request/bufferedSize``.
         var size: Int32 = 0
         var watch: WatchID?
@@ -53,11 +59,11 @@ struct RequestTable {
     /// Whether the requests may exceed a server's receive window, which starts at 64 KiB on Linux.
     var mayFillWindow: Bool { size - count * (Request.overhead - Request.headerSize) > 48 << 10 }
 
-    /// Returns whether the transport has a request of at least this size whose caller is still waiting.
-    func hasSentRequest(ofAtLeast size: Int32 = 0) -> Bool {
+    /// Returns whether the transport has a request that meets `condition`, and whose caller is still waiting.
+    func hasSentRequest(where condition: (Details) -> Bool = { _ in true }) -> Bool {
         var isFound = false
         slots.forEach { _, slot in
-            if case .waiting(let entry) = slot, entry.details.isSent, entry.details.size >= size { isFound = true }
+            if case .waiting(let entry) = slot, entry.details.isSent, condition(entry.details) { isFound = true }
         }
         return isFound
     }
@@ -73,21 +79,33 @@ struct RequestTable {
             _ = slots.remove(id.key)
             return false
         }
-        size += Int(entry.details.size)
+        add(entry.details)
         slots[id.key] = .waiting(entry)
         return true
     }
 
     /// Adds a request that cannot be cancelled.
     mutating func insert(_ entry: Entry) -> RequestID {
-        size += Int(entry.details.size)
+        add(entry.details)
         return RequestID(key: slots.insert(.waiting(entry)))
     }
 
-    /// Marks the request as sent, and returns whether its caller is still waiting for the response.
+    private mutating func add(_ details: Details) {
+        size += Int(details.size)
+        if details.isSent { backlog.add(details.size) }
+    }
+
+    private mutating func subtract(_ details: Details) {
+        size -= Int(details.size)
+        if details.isSent { backlog.remove(details.size) }
+    }
+
+    /// Marks a parked request as sent, and returns whether its caller is still waiting for the response.
     mutating func markSent(_ id: RequestID) -> Bool {
         guard case .waiting(var entry) = slots[id.key] else { return false }
         entry.details.isSent = true
+        entry.details.resumed = .now
+        backlog.add(entry.details.size)
         slots[id.key] = .waiting(entry)
         return true
     }
@@ -97,6 +115,7 @@ struct RequestTable {
     mutating func unmarkSent(_ id: RequestID) -> Bool {
         guard case .waiting(var entry) = slots[id.key] else { return false }
         entry.details.isSent = false
+        backlog.remove(entry.details.size)
         slots[id.key] = .waiting(entry)
         return true
     }
@@ -105,8 +124,7 @@ struct RequestTable {
     mutating func removeAbandoned(_ id: RequestID) -> WatchID? {
         guard case .abandoned(let details) = slots[id.key] else { return nil }
         _ = slots.remove(id.key)
-        size -= Int(details.size)
-        backlog.remove(details.size)
+        subtract(details)
         return details.watch
     }
 
@@ -114,22 +132,26 @@ struct RequestTable {
         if case .waiting = slots[id.key] { true } else { false }
     }
 
+    /// Returns when a request was submitted, or `nil` if its caller has stopped waiting.
+    func start(of id: RequestID) -> Uptime? {
+        if case .waiting(let entry) = slots[id.key] { entry.details.start } else { nil }
+    }
+
     /// Removes a request whose response has arrived.
     ///
     /// - Parameter completion: Receives the completion if the caller is still waiting. It is not part of the return
     ///   value because Swift copies a continuation through its value witness table, and this method runs for every
     ///   response.
-    /// - Returns: The request's details, unless neither a caller nor a watch depends on the response.
+    /// - Returns: The request's details, even if its caller has stopped waiting.
     mutating func remove(_ id: RequestID, completion: inout Completion?) -> Details? {
         switch slots.remove(id.key) {
         case .waiting(let entry):
             completion = entry.completion
-            size -= Int(entry.details.size)
+            subtract(entry.details)
             return entry.details
         case .abandoned(let details):
-            size -= Int(details.size)
-            backlog.remove(details.size)
-            return details.watch == nil ? nil : details
+            subtract(details)
+            return details
         case .reserved, .cancelled, nil: return nil
         }
     }
@@ -159,10 +181,9 @@ struct RequestTable {
     /// Stops waiting for the response, but keeps the slot if a watch or the backlog depends on that response.
     private mutating func abandon(_ key: UInt64, _ entry: Entry) {
         if entry.details.isSent, entry.details.watch != nil || entry.details.size > 0 {
-            backlog.add(entry.details.size)
             slots[key] = .abandoned(entry.details)
         } else {
-            size -= Int(entry.details.size)
+            subtract(entry.details)
             _ = slots.remove(key)
         }
     }

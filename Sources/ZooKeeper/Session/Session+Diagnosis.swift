@@ -59,6 +59,9 @@ extension Session {
 
     /// The error detail for a request that has timed out, or an empty string if no cause is known.
     package var timeoutDetail: String {
+        if hasRequestBacklog, !hasRecentOutage {
+            return "this client has more requests than the servers or the network can handle; send fewer at a time"
+        }
         let causes = transport.network?.connectionFailures.map(\.description) ?? []
         return causes.isEmpty ? "" : "the client has no connection (\(causes.joined(separator: "; ")))"
     }

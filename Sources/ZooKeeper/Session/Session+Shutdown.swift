@@ -14,26 +14,26 @@ extension Session {
         var stage: ShutdownStage
         /// Resolves when the shutdown has nothing left to wait for in this session.
         let finished = Promise<Void>()
-        /// Whether the session held no grants at the previous check.
-        var heldNothing = false
+        /// The first of the consecutive checks that have found no grants, if the latest was one of them.
+        var idleSince: Uptime?
     }
 
     /// How long a shutdown waits for contenders that hold nothing and only have to delete their znodes.
-    private static let cleanupTimeout = Duration.seconds(1)
+    fileprivate static let cleanupTimeout = Duration.seconds(1)
 
     /// Notifies all observers of a new stage of the shutdown.
     ///
     /// - Returns: A promise that resolves when no observer delays the shutdown any longer, when the session ends, or
     ///   when the session has held no grants for one second. In the last case, the only remaining work is to delete
     ///   znodes, which requires a connection that may not exist. The shutdown also waits for the delegate's cleanups,
-    ///   for as long as writes keep succeeding.
+    ///   for as long as writes keep succeeding, and for the holders' parked requests, for as long as the server responds.
     func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
         let (finished, isNewStage, isNewWait) = core.withLock { core in
             if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.finished, false, false) }
             // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
             // promise, unless that stage has already timed out waiting for the servers.
             let hasTimedOut =
-                core.shutdown?.heldNothing == true && core.holdsNothing
+                core.shutdown?.idleSince != nil && core.holdsNothing
                 && core.silence.length(at: .now) >= Self.cleanupTimeout
             let pending = core.shutdown?.finished.current == nil || hasTimedOut ? core.shutdown : nil
             var shutdown = pending ?? Shutdown(stage: stage)
@@ -57,15 +57,7 @@ extension Session {
     private func checkForHolders() {
         TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in
             guard let self else { return }
-            let finished = core.withLock { core -> Promise<Void>? in
-                if core.shutdown?.finished.current != nil { return core.shutdown?.finished }
-                let heldNothing = core.shutdown?.heldNothing ?? true
-                let (holdsNothing, cleanups) = (core.holdsNothing, core.delegate?.unfinishedWork.cleanups ?? 0)
-                core.shutdown?.heldNothing = holdsNothing
-                let lastWrite = core.lease.clock.quorumWrites.last?.end
-                let isCleaningUp = cleanups > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
-                return heldNothing && holdsNothing && !isCleaningUp ? core.shutdown?.finished : nil
-            }
+            let finished = core.withLock { $0.checkShutdown(at: .now) }
             if let finished { finished.resolve(()) } else { checkForHolders() }
         }
     }
@@ -73,6 +65,28 @@ extension Session {
 
 extension Session.Core {
     fileprivate var holdsNothing: Bool { lease.grantCount == 0 && delegate?.unfinishedWork.stoppingHolders ?? 0 == 0 }
+
+    /// Returns the shutdown's promise if it has nothing left to wait for.
+    fileprivate mutating func checkShutdown(at now: Uptime) -> Promise<Void>? {
+        if shutdown?.finished.current != nil { return shutdown?.finished }
+        guard holdsNothing else {
+            shutdown?.idleSince = nil
+            return nil
+        }
+        guard let idleSince = shutdown?.idleSince else {
+            shutdown?.idleSince = now
+            return nil
+        }
+
+        let cleanups = delegate?.unfinishedWork.cleanups ?? 0
+        let hasRecentWrite = lease.clock.quorumWrites.last.map { $0.end + Session.cleanupTimeout > now } ?? false
+        if cleanups > 0, hasRecentWrite { return nil }
+
+        // Closing would discard a parked release, which may record finished work. Later requests do not prolong the wait.
+        let isResponding = hasUsableConnection && silence.length(at: now) < timeout / 4
+        if isResponding, hasParkedRequest(submittedBy: idleSince) { return nil }
+        return shutdown?.finished
+    }
 }
 
 extension RequestFailure {

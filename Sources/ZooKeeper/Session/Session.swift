@@ -35,8 +35,7 @@ package final class Session: Sendable {
 
     struct Core {
         var requests = RequestTable()
-        /// The requests that are waiting for a connection, in submission order. A transport rejects them until then.
-        var parked: [Unsent] = []
+        var parked = ParkedRequests()
         var watches: WatchTable
         var connectionStatus = ConnectionStatus.connecting
         var epoch: UInt64 = 0
@@ -59,10 +58,9 @@ package final class Session: Sendable {
         var ephemerals: EphemeralLedger
         var audit = AuditState()
         var delegate: (any SessionDelegate)?
-        /// The time from the submission of the most recently completed write until its response.
+        /// The time from the submission of the most recently completed write until its response, including the time
+        /// for which it was parked. A heartbeat that has passed parked requests does not count.
         var writeLatency: Duration?
-        /// The number of pending writes whose callers would get an unknown outcome if the connection ended.
-        var unrepeatableWrites = 0
         /// See ``Session/isKnownUsable(_:)``.
         var usableACLs: [[ACL]] = []
         /// The most recent temporary rejection by a server.
@@ -251,7 +249,7 @@ package final class Session: Sendable {
             core.sweep = nil
             if let timer = core.lease.timer { TimerThread.shared.cancel(timer.id) }
             core.lease.timer = nil
-            core.parked = []
+            core.parked = ParkedRequests()
             return (core.requests.removeAll(), core.watches.removeAll(), status)
         }
         guard let ended else { return false }

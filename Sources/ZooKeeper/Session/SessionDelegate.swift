@@ -59,8 +59,9 @@ extension Session {
     ) {
         core.withLock { core in
             if case .ended = core.connectionStatus { return }
-            let isConnected = if case .connected = core.connectionStatus { !core.lease.isReconnecting } else { false }
-            body(core.ephemerals.bytes, core.watches.bytesInUse, core.writeLatency, core.timeout, isConnected)
+            body(
+                core.ephemerals.bytes, core.watches.bytesInUse, core.writeLatency, core.timeout,
+                core.hasUsableConnection)
         }
     }
 }

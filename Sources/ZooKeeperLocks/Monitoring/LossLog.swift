@@ -17,11 +17,15 @@ struct LostHold: Sendable {
     var count = 1
     /// See ``HoldState/logContext``.
     var context: Logger.Metadata?
+    /// Whether the lease expired while heartbeats were waiting behind the client's own requests.
+    var isBehindOwnRequests: Bool = false
 }
 
 extension ZooKeeperClient {
     func report(_ loss: LostHold) {
         if loss.reason == .leaseExpired || loss.reason == .sessionExpired { recordExpiredLease() }
+        var loss = loss
+        loss.isBehindOwnRequests = loss.reason == .leaseExpired && currentSession?.hasDelayedOwnHeartbeat == true
         attachments.value(of: LossLog.self) { LossLog(configuration.logger) }.report(loss)
     }
 }
@@ -44,7 +48,7 @@ final class LossLog: Sendable {
             TimerThread.shared.schedule(at: .now + Self.summaryDelay) { self.logSummary() }
         }
         let level: Logger.Level = verdict == .log ? .warning : .debug
-        logger.enqueue(level, "\(loss.subject), because \(loss.reason.explanation)", metadata: loss.metadata(at: now))
+        logger.enqueue(level, "\(loss.subject), because \(loss.explanation)", metadata: loss.metadata(at: now))
     }
 
     private func logSummary() {
@@ -67,6 +71,12 @@ extension LostHold {
         case .batchClaim: "lost claimed items"
         default: "lost a lock"
         }
+    }
+
+    fileprivate var explanation: String {
+        guard isBehindOwnRequests else { return reason.explanation }
+        return "the lease was not renewed in time (heartbeats waited behind this client's own requests; "
+            + "send fewer at a time, or use a second client for them)"
     }
 
     fileprivate func metadata(at now: Uptime) -> Logger.Metadata {

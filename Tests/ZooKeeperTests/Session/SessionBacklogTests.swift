@@ -4,14 +4,14 @@ import _ZooKeeperMutex
 
 @testable import ZooKeeper
 
-/// The memory of requests whose callers have stopped waiting.
+/// Requests count towards the limit on bytes in flight, even if their callers have stopped waiting.
 @Suite(.lightweight) struct SessionBacklogTests {
     private static let data = [UInt8](repeating: 1, count: 990_000)
     private static let write = Request.set(.root, data: data, version: nil)
     private let transport = RecordingTransport()
     private let lost = TransportError(code: .connectionLost, mayBeExecuted: false)
 
-    private var laterOperations: [String] { transport.requests.withLock { $0.dropFirst(9).map(\.request.operation) } }
+    private var laterOperations: [String] { transport.requests.withLock { $0.dropFirst(3).map(\.request.operation) } }
 
     private func cancelWrite(in session: Session) async throws {
         let task = Task { await session.perform(Self.write, deadline: .now + .seconds(900)) }
@@ -20,14 +20,14 @@ import _ZooKeeperMutex
         _ = await task.value
     }
 
-    /// Returns a session with nine abandoned writes in its transport, and two parked requests.
+    /// Returns a session with three abandoned writes in its transport, and two parked requests.
     private func congestedSession() async throws -> Session {
         let session = try Session.connected(over: transport)
         for _ in 0..<12 { try await cancelWrite(in: session) }
         for request in [Request.sync(.root), .getACL(.root)] {
             session.submit(request, deadline: .now + .seconds(900)) { _ in }
         }
-        try #require(transport.ids.count == 9)
+        try #require(transport.ids.count == 3)
         return session
     }
 
@@ -41,17 +41,17 @@ import _ZooKeeperMutex
         for index in 0..<20 {
             let result = await session.perform(requests[kind], deadline: .now)
             let failure = #expect(throws: RequestFailure.self) { try result.get() }
-            #expect(failure?.code == .requestTimedOut && failure?.outcomeIsUnknown == (index < 9))
+            #expect(failure?.code == .requestTimedOut && failure?.outcomeIsUnknown == (index < 3))
         }
-        #expect(transport.ids.count == 9)
+        #expect(transport.ids.count == 3)
         #expect(session.core.withLock { $0.parked.count } == 0)
     }
 
-    @Test func writesWithWaitingCallersAreNotLimited() throws {
+    @Test func writesWithWaitingCallersAreLimitedToo() throws {
         let session = try Session.connected(over: transport)
         defer { session.end(.closed) }
         for _ in 0..<20 { session.submit(Self.write, deadline: .now + .seconds(900)) { _ in } }
-        #expect(transport.ids.count == 20)
+        #expect(transport.ids.count == 3)
     }
 
     @Test func cancelledWritesDoNotStayParked() async throws {

@@ -40,7 +40,9 @@ extension Session {
 
     /// Sends a request like ``perform(_:deadline:)``, and counts its ephemeral znodes. If there is no room for them,
     /// first checks whether other clients have deleted some of the counted znodes.
-    func performCounted(_ request: Request, deadline: ContinuousClock.Instant) async -> RequestResult {
+    func performCounted(_ request: Request, deadline: ContinuousClock.Instant, isUnrepeatable: Bool) async
+        -> RequestResult
+    {
         var attempt = beginChange(request, ticket: nil)
         if case .failure = attempt {
             let audited = Promise<Void>()
@@ -52,7 +54,7 @@ extension Session {
         }
         switch attempt {
         case .success(let complete):
-            let result = await perform(request, deadline: deadline)
+            let result = await perform(request, deadline: deadline, isUnrepeatable: isUnrepeatable)
             complete(result)
             return result
         case .failure(let failure): return .failure(failure)

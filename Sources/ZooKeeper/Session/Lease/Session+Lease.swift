@@ -13,13 +13,24 @@ extension Session {
     /// The current silence on an established connection, or `nil` if there is none or the session should wait it out.
     var silence: Silence? {
         core.withLock { core in
-            guard core.connectionStatus == .connected else { return nil }
+            guard core.connectionStatus == .connected, let start = core.silence.start else { return nil }
             // Only a holder's lease is worth failing a write that the client cannot repeat, or a large one that may still
-            // be crossing a slow link.
-            let awaitsWrite =
-                core.unrepeatableWrites > 0
-                || core.requests.mayFillWindow && core.requests.hasSentRequest(ofAtLeast: 128 << 10)
-            return awaitsWrite && core.lease.grantCount == 0 ? nil : core.silence.start.map(core.lease.silence)
+            // be crossing a slow link. A parked write would not fail.
+            let isWorthAwaiting = { (request: RequestTable.Details) in
+                request.isUnrepeatable || request.size >= 128 << 10
+            }
+            if core.lease.grantCount == 0, core.requests.hasSentRequest(where: isWorthAwaiting) { return nil }
+            return core.lease.silence(since: start)
+        }
+    }
+
+    /// Whether the session's own requests have delayed a heartbeat recently enough to explain an expired lease.
+    package var hasDelayedOwnHeartbeat: Bool {
+        core.withLock { core in
+            guard core.connectionStatus == .connected, let time = core.lease.lastDelayByOwnRequests else {
+                return false
+            }
+            return .now - time < core.timeout / 2
         }
     }
 
@@ -132,6 +143,12 @@ extension Session {
 
     private func nextRenewalRequest(at now: Uptime, _ core: inout Core) -> RenewalRequest? {
         if let due = core.lease.nextRequestTime, due > now { return nil }
+        // The previous heartbeat is overdue, although the server keeps responding to the requests ahead of it.
+        let isResponding = core.silence.length(at: now) < core.lease.intervals.confirmation / 2
+        if core.lease.isHeartbeatInFlight, isResponding, core.requests.backlog.isBusy {
+            core.lease.lastDelayByOwnRequests = now
+        }
+
         guard core.lease.beginRequest(at: now) else { return .read }
         var readable: [(id: MonitoredNodeID, node: NodePath)] = []
         var unreadable: [(id: MonitoredNodeID, node: NodePath)] = []
@@ -149,7 +166,7 @@ extension Session {
 
     /// Checks whether a znode has been deleted when the client lacks permission to read it, and so cannot watch it.
     private func checkExistence(of monitoredNode: (id: MonitoredNodeID, node: NodePath)) {
-        submit(.commit([.check(monitoredNode.node, version: nil)]), deadline: .now + timeout) { [self] result in
+        submitHeartbeat(checking: [monitoredNode.node]) { [self] result in
             guard case .failure(let failure) = result, failure.code == .noNode else { return }
             core.withLock { $0.lease.remove(monitoredNode.id) }?.onEnd?(.nodeDeleted)
         }
@@ -159,7 +176,7 @@ extension Session {
         // If the client cannot read any of the znodes, check a parent instead, which at least verifies that the session
         // exists. Every contender has permission to read the parent.
         let nodes = monitored.isEmpty ? [core.withLock(\.lease.anyParent)] : monitored.map(\.node)
-        submit(.commit(nodes.map { .check($0, version: nil) }), deadline: .now + timeout) { [self] result in
+        submitHeartbeat(checking: nodes) { [self] result in
             handleHeartbeatResult(monitored, result)
         }
     }

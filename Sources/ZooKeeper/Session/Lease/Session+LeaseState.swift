@@ -134,6 +134,8 @@ extension Session {
         private(set) var isReconnecting = false
         private var lastReconnect: Uptime?
         var isHeartbeatInFlight = false
+        /// When a heartbeat was last found waiting behind the session's other requests.
+        var lastDelayByOwnRequests: Uptime?
         /// The index of the znode at which the next heartbeat starts, when there are too many znodes for one heartbeat.
         var nextNodeIndex = 0
         /// The index of the unreadable znode that was checked most recently.
@@ -158,7 +160,7 @@ extension Session {
             // After a pause of the process, a queued response can be handled before the overdue timer. It must not
             // revive a lease that has expired, because the timer is about to end the grants that depend on it.
             if grantCount > 0, let until = clock.validUntil, until <= end { return }
-            // A request that waited for the connection has started before the floor.
+            // A request that was meant for the previous connection has started before the floor.
             if let floor = clock.floor, case let previous = max(floor, clock.activities.last?.start ?? floor),
                 end - previous > intervals.longestGap
             {

@@ -66,7 +66,7 @@ struct Timeout {
     {
         if let obstacle = client.timeoutError(operation: operation, path: path) { return obstacle }
         var error = last?.error(operation: operation, path: path) ?? silenceError(operation, of: client)
-        if delay != nil, !client.hasRecentOutage { (error.diagnosis, error.detail) = (.backlog, Self.backlogDetail) }
+        if hasBacklog(in: client) { (error.diagnosis, error.detail) = (.backlog, Self.backlogDetail) }
         return error
     }
 
@@ -75,7 +75,7 @@ struct Timeout {
     }
 
     private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
-        let isBacklog = isResponding && delay != nil && !client.hasRecentOutage
+        let isBacklog = isResponding && hasBacklog(in: client)
         var error = ZooKeeperError(
             .requestTimedOut, operation: "acquire", path: path,
             detail: isBacklog
@@ -85,12 +85,19 @@ struct Timeout {
         return consume error
     }
 
+    /// Returns whether the call has waited behind the client's other calls or requests, and no outage explains that.
+    private func hasBacklog(in client: ZooKeeperClient) -> Bool {
+        let hasWaitedInClient = delay != nil || client.currentSession?.hasRequestBacklog == true
+        return hasWaitedInClient && !client.hasRecentOutage
+    }
+
     /// Reads the record of a holder. Allows only half a second, because the caller's timeout has already expired.
     static func readOwner(of node: NodePath, through client: ZooKeeperClient) async -> Owner? {
         await client.data(of: node, within: .milliseconds(500)).flatMap(Owner.init)
     }
 
-    private static let backlogDetail = "this client has a backlog of lock calls; reduce its load, or add instances"
+    private static let backlogDetail =
+        "this client has a backlog of lock calls or requests; reduce its load, or add instances"
     static let outageLimitDetail =
         "calls have reached maximumWaitingCalls while the servers did not respond; retry later, and check that the "
         + "servers are reachable and have a quorum"

@@ -1,0 +1,178 @@
+import _ZooKeeperMutex
+
+/// Passes requests to the transport: new ones, parked ones in their order, and the few that may pass those.
+extension Session {
+    /// Passes a request to the transport and returns whether the transport is still usable. If the transport rejects
+    /// the request because the session has ended or the connection is lost, the request is parked until the transport
+    /// reports that event.
+    ///
+    /// - Parameter epoch: The number of the connection that the request is intended for, or `nil` if it was parked.
+    @discardableResult
+    func send(_ request: Request, _ id: RequestID, _ owner: (any RequestOwner)?, epoch: UInt64?) -> Bool {
+        var epoch = epoch
+        while let error = transport.submit(request, id) {
+            let isLost = error.code == .connectionLost && !error.mayBeExecuted
+            guard isLost || error.code == .sessionExpired || error.code == .closed else {
+                reject(id, with: error)
+                return true
+            }
+            let (hasEnded, nextEpoch, followers) = core.withLock {
+                core -> (Bool, UInt64?, [WatchTable.ResponseHandler]) in
+                if case .ended = core.connectionStatus { return (true, nil, []) }
+                // If the next connection is already open, it has flushed the parked requests and would never send this
+                // one, so retry on that connection instead of parking.
+                if let epoch, core.connectionStatus == .connected, core.epoch != epoch {
+                    return (false, core.epoch, [])
+                }
+                return (false, nil, core.requeue((id, request, owner), wasParked: epoch == nil))
+            }
+            failSharedWatches(followers)
+            if hasEnded { reject(id, with: error) }
+            guard let nextEpoch else { return false }
+            epoch = nextEpoch
+        }
+        return true
+    }
+
+    /// Fails a request that the transport has not accepted.
+    private func reject(_ id: RequestID, with error: TransportError) {
+        complete(id, .failure(error), isEvent: false)
+        // Only a response resumes sending, and another thread may have parked a request behind rejected ones.
+        guard core.withLock({ $0.hasUsableConnection && $0.requests.backlog.isStalled }) else { return }
+        submitWithoutParking(.exists(.root, watch: nil), within: timeout) { _ in }
+    }
+
+    // MARK: Passing the parked requests
+
+    /// Sends a request on the transport's current connection, even while other requests are parked.
+    func submitWithoutParking(
+        _ request: Request, within limit: Duration, handler: @escaping @Sendable (RequestResult) -> Void
+    ) {
+        let id = core.withLock { insertAsSent(request, within: limit, handler, &$0) }
+        if let error = transport.submit(request, id) { complete(id, .failure(error), isEvent: false) }
+    }
+
+    /// Checks that `nodes` exist, ahead of the parked requests; see `PROTOCOL.md`.
+    ///
+    /// Without a connection, the heartbeat fails instead of being parked, because each connection starts with a new one.
+    func submitHeartbeat(checking nodes: [NodePath], handler: @escaping @Sendable (RequestResult) -> Void) {
+        let request = Request.commit(nodes.map { .check($0, version: nil) })
+        let id = core.withLock { core -> RequestID? in
+            guard core.hasUsableConnection else { return nil }
+            core.silence.expectResponse(at: .now)
+            let id = insertAsSent(request, within: core.timeout, handler, &core)
+            reportPendingSize(&core)
+            return id
+        }
+        guard let id else { return handler(.failure(RequestFailure(.connectionLost, wasNeverSent: true))) }
+        if let error = transport.submit(request, id) { complete(id, .failure(error), isEvent: false) }
+    }
+
+    private func insertAsSent(
+        _ request: Request, within limit: Duration, _ handler: @escaping @Sendable (RequestResult) -> Void,
+        _ core: inout Core
+    ) -> RequestID {
+        var details = RequestTable.Details(request, deadline: .now + limit, isSent: true)
+        details.hasPassedParkedRequests = core.hasUsableConnection && !core.parked.isEmpty
+        armSweep(details.deadline, &core)
+        return core.requests.insert(RequestTable.Entry(completion: .handler(handler), details: details))
+    }
+
+    // MARK: Sending the parked requests
+
+    /// Whether the session is connected, but requests are waiting for those in flight.
+    package var hasRequestBacklog: Bool {
+        core.withLock { $0.hasUsableConnection && $0.requests.backlog.parksRequests }
+    }
+
+    /// Sends as many parked requests as the limit allows, then marks the session as connected. Requests that are
+    /// submitted in the meantime are queued behind the parked ones.
+    ///
+    /// - Returns: The connection's number, or `nil` if the session has ended or the connection was lost again.
+    func markConnected(id: Int64, timeout: Duration, server: String?) -> UInt64? {
+        while true {
+            let (next, epoch) = core.withLock { core -> (Unsent?, UInt64?) in
+                if case .ended = core.connectionStatus { return (nil, nil) }
+                core.id = id
+                core.timeout = timeout
+                if let next = core.takeNextParked() { return (next, nil) }
+
+                core.connectionStatus = .connected
+                core.server = server
+                core.epoch += 1
+                core.recordResponse(at: .now)
+                core.lease.connected(timeout: timeout)
+                core.watches.connectionChanged()
+                // The handshake extends the lease only once a quorum write has succeeded. If any znodes are being
+                // monitored, a heartbeat is sent immediately for that purpose.
+                core.lease.lastRequestTime = .now
+                core.lease.lastHeartbeat = nil
+                scheduleRenewal(&core)
+                return (nil, core.epoch)
+            }
+            guard let next else { return epoch }
+            guard sendParked(next) else { return nil }
+        }
+    }
+
+    /// Sends as many parked requests as the limit allows, including any that are submitted meanwhile.
+    @inline(never) func resumeSending() {
+        while let next = core.withLock({ $0.takeNextParked() }) {
+            guard sendParked(next) else { return }
+        }
+    }
+
+    /// Returns whether the transport is still usable. Call this only on the thread that delivers the transport's events,
+    /// so that a rejected request is parked again before the next connection is reported.
+    private func sendParked(_ unsent: Unsent) -> Bool {
+        guard unsent.owner?.hasEnded == true else { return send(unsent.request, unsent.id, unsent.owner, epoch: nil) }
+        let entry = core.withLock { core in
+            _ = core.requests.removeAbandoned(unsent.id)
+            return core.requests.unmarkSent(unsent.id) ? core.requests.cancel(unsent.id) : nil
+        }
+        entry?.completion(.failure(.withdrawn))
+        return true
+    }
+}
+
+extension Session.Core {
+    /// Whether the session is connected, and is not about to replace that connection.
+    var hasUsableConnection: Bool {
+        if case .connected = connectionStatus { !lease.isReconnecting } else { false }
+    }
+
+    var sendsRequests: Bool { hasUsableConnection && !requests.backlog.parksRequests }
+
+    /// Returns whether a request that was submitted by `time` is still parked.
+    func hasParkedRequest(submittedBy time: Uptime) -> Bool {
+        guard let oldest = parked.lazy.compactMap({ requests.start(of: $0.id) }).first else { return false }
+        return oldest <= time
+    }
+
+    /// Discards the parked requests whose callers have stopped waiting.
+    mutating func purgeParked() { parked.removeAll { [requests] in !requests.contains($0.id) } }
+
+    /// Removes the first parked request whose caller is still waiting, and marks it as sent. Call this until it returns
+    /// `nil`, because there is no such request or no room.
+    fileprivate mutating func takeNextParked() -> Session.Unsent? {
+        requests.backlog.beginResuming()
+        while requests.backlog.hasRoom, let next = parked.popFirst() {
+            if requests.markSent(next.id) { return next }
+        }
+        requests.backlog.finishResuming(hasParkedRequests: !parked.isEmpty)
+        // The latest response has counted the parked requests as pending, but all of them may have been withdrawn.
+        if requests.count == 0 { recordResponse(at: .now) }
+        return nil
+    }
+
+    /// Parks a request that was marked as sent but that the transport did not accept.
+    ///
+    /// - Returns: If the request's caller has stopped waiting in the meantime, the handlers of the other subscribers
+    ///   that relied on the request to set its watch.
+    fileprivate mutating func requeue(_ unsent: Session.Unsent, wasParked: Bool) -> [WatchTable.ResponseHandler] {
+        if let watch = requests.removeAbandoned(unsent.id) { return watches.withdraw(watch) }
+        guard requests.unmarkSent(unsent.id) else { return [] }
+        if wasParked { parked.prepend(unsent) } else { parked.append(unsent) }
+        return []
+    }
+}

@@ -1,0 +1,156 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+import _ZooKeeperMutex
+
+@testable import ZooKeeper
+
+/// What the session does while requests are parked behind the limit on those in flight.
+@Suite(.lightweight) final class RequestLimitTests: Sendable {
+    private final class EndedCall: RequestOwner {
+        let hasEnded = true
+    }
+
+    private let transport = RecordingTransport()
+    private let session: Session
+    private let read = Request.exists(.root, watch: nil)
+    private let write = Request.set(.root, data: [], version: nil)
+    private let lost = TransportError(code: .connectionLost, mayBeExecuted: false)
+    /// Three of these exceed the limit on bytes.
+    private let largest = Request.set(
+        .root, data: [UInt8](repeating: 0, count: Request.maximumDataLength), version: nil)
+
+    init() throws { session = try .connected(over: transport) }
+    deinit { session.end(.closed) }
+
+    private var deadline: ContinuousClock.Instant { .now + Session.testTimeout }
+    private var sent: [Request] { transport.requests.withLock { $0.map(\.request) } }
+
+    private func submit(_ request: Request, count: Int = 1) {
+        for _ in 0..<count { session.submit(request, deadline: deadline) { _ in } }
+    }
+
+    private func fill() { submit(read, count: RequestBacklog.countLimit) }
+
+    private func completeSent(with result: Result<Reply, TransportError> = .success(.done)) {
+        for request in transport.requests.withLock({ exchange(&$0, with: []) }) { session.complete(request.id, result) }
+    }
+
+    private func connect() {
+        session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+    }
+
+    @Test func onlyAHeartbeatExceedsTheLimitBeforeAndAfterAReconnect() async throws {
+        submit(read, count: 3 * RequestBacklog.countLimit)
+        _ = session.startMonitoring(.root) { _ in }
+        for _ in 0..<2 {
+            try await waitUntil { sent.last?.isWrite == true }
+            #expect(sent.count == RequestBacklog.countLimit + 1)
+            completeSent(with: .failure(lost))
+            session.connectionChanged(.disconnected)
+            connect()
+        }
+    }
+
+    @Test func largestRequestFitsIntoAnyRemainingRoom() {
+        submit(read, count: RequestBacklog.countLimit - 1)
+        submit(largest, count: 5)
+        #expect(sent.count(where: \.isWrite) == 1)
+        completeSent()
+        #expect(sent.count == 3)
+    }
+
+    @Test func requestThatWasParkedBehindRejectedOnesIsSent() {
+        let rejections = Counter()
+        transport.submitError.withLock { $0 = TransportError(code: .unimplemented, mayBeExecuted: false) }
+        transport.onRejection.withLock {
+            $0 = { [unowned self] in
+                guard rejections.add() == 3 else { return submit(largest) }
+                transport.submitError.withLock { $0 = nil }
+                submit(write)
+                #expect(sent.isEmpty)
+            }
+        }
+        submit(largest)
+        completeSent()
+        #expect(sent.map(\.operation) == ["set"])
+    }
+
+    @Test func leaseCountsFromTheSendingAndLatencyFromTheSubmission() throws {
+        fill()
+        submit(write)
+        let submitted = Uptime.now
+        completeSent()
+        let parkedTime = Uptime.now - submitted
+        completeSent()
+        #expect(try #require(session.core.withLock { $0.lease.clock.quorumWrites.last }).start >= submitted)
+        #expect(try #require(session.core.withLock { $0.writeLatency }) >= parkedTime)
+    }
+
+    @Test func responseToAnAbandonedWriteExtendsTheLease() async {
+        _ = await session.perform(write, deadline: .now)
+        #expect(session.validUntil(confirmed: false) == nil)
+        completeSent()
+        #expect(session.validUntil(confirmed: false) != nil)
+    }
+
+    @Test func onlyAWriteThatWasSentPreventsAFailover() async throws {
+        fill()
+        let call = Task { await session.perform(write, deadline: deadline, isUnrepeatable: true) }
+        try await waitUntil { session.core.withLock { $0.parked.count == 1 } }
+        #expect(session.silence != nil)
+        completeSent()
+        #expect(session.silence == nil)
+        completeSent()
+        #expect(await call.value == .success(.done))
+    }
+
+    @Test func withdrawnRequestLeavesNoSilence() {
+        fill()
+        session.submit(write, deadline: deadline, owner: EndedCall()) { _ in }
+        completeSent()
+        #expect(sent.isEmpty)
+        #expect(session.silenceClock.start == nil)
+    }
+
+    @Test func shutdownWaitsForAParkedReleaseButNotForLaterRequests() async throws {
+        _ = session.observe(delaysShutdown: true) { _ in }
+        fill()
+        submit(write)
+        let finished = session.beginShutdown(.draining)
+        try await waitUntil { session.core.withLock { $0.shutdown?.idleSince != nil } }
+        let afterNextCheck = Promise<Void>()
+        TimerThread.shared.schedule(at: .now + .seconds(2)) { afterNextCheck.resolve(()) }
+        await afterNextCheck.value()
+        #expect(finished.current == nil)
+
+        fill()
+        completeSent()
+        await finished.value()
+        #expect(session.core.withLock { $0.parked.count } == 1)
+    }
+
+    @Test(arguments: [false, true]) func overdueHeartbeatIsBlamedOnOwnRequestsOnlyIfTheServerResponds(isSilent: Bool)
+        async throws
+    {
+        submit(read, count: 100)
+        _ = session.startMonitoring(.root) { _ in }
+        try await waitUntil { sent.count == 101 }
+        #expect(!session.hasDelayedOwnHeartbeat)
+        session.core.withLock { core in
+            if isSilent { core.silence.recordResponse(at: .now - core.timeout / 12, pending: 101) }
+            core.lease.lastHeartbeat = nil
+            session.scheduleRenewal(&core)
+        }
+        try await waitUntil { sent.count == 102 }
+        #expect(session.hasDelayedOwnHeartbeat != isSilent)
+    }
+
+    @Test(.costly) func parkingAndSendingTakeLinearTime() {
+        expectLinearCost(upTo: 200_000) { count in
+            submit(read, count: count)
+            while !sent.isEmpty { completeSent() }
+        }
+        #expect(session.core.withLock { $0.requests.count } == 0)
+    }
+}
