@@ -28,7 +28,7 @@ extension ZooKeeperClient {
         /// remaining third to connect to another server. A lock holder moves sooner; see <doc:Sessions#Failover>.
         public var sessionTimeout: Duration = .seconds(12)
 
-        /// How long a request may take, including any wait for a connection, before it fails with
+        /// How long a request may take, including any wait for a connection or behind other requests, before it fails with
         /// ``ZooKeeperError/Code/requestTimedOut``. The maximum is one day.
         public var requestTimeout: Duration = .seconds(10)
 

@@ -9,7 +9,7 @@ extension LockError {
 
         /// Other contenders, in this or another process, held the lock or waited for it. Retry later.
         public static let busy = Category(description: "busy")
-        /// This client has more lock calls than it can handle. Reduce its load, or retry on another instance.
+        /// This client has more lock calls or requests than it can handle. Reduce its load, or retry on another instance.
         public static let overloaded = Category(description: "overloaded")
         /// The servers could not be reached, or did not respond in time. Retry later.
         public static let unavailable = Category(description: "unavailable")
