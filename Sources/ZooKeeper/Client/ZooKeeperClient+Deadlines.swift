@@ -3,6 +3,18 @@ extension ZooKeeperClient {
     /// The deadline for all requests made by the current task.
     @TaskLocal package static var deadline: ContinuousClock.Instant?
 
+    /// Whether the current task records finished work; see ``Session/cleanupDeadline(after:)``.
+    @TaskLocal package static var isRecordingWork: Bool = false
+
+    /// The deadline of a request that the current task makes now.
+    var requestDeadline: ContinuousClock.Instant {
+        var timeout = ContinuousClock.now + configuration.requestTimeout
+        if Self.isRecordingWork, let session = currentSession {
+            timeout = session.cleanupDeadline(after: configuration.requestTimeout)
+        }
+        return Self.deadline.map { min($0, timeout) } ?? timeout
+    }
+
     /// Applies a deadline to all requests that `body` makes. Each request fails with `requestTimedOut` at `deadline`,
     /// or when its request timeout expires if that is earlier.
     package static func withDeadline<R>(

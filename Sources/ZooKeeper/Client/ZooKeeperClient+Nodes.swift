@@ -180,8 +180,7 @@ extension ZooKeeperClient {
         mayRepeat: Bool,
         _ attempt: (Session, ContinuousClock.Instant) async -> Result<Response, RequestFailure>
     ) async throws(ZooKeeperError) -> Response {
-        let timeout = ContinuousClock.now + configuration.requestTimeout
-        let deadline = Self.deadline.map { min($0, timeout) } ?? timeout
+        let deadline = requestDeadline
         while true {
             let session: Session
             if let current = keeper.currentSession {

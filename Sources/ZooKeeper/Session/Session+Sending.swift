@@ -85,6 +85,13 @@ extension Session {
         core.withLock { $0.hasUsableConnection && $0.requests.backlog.parksRequests }
     }
 
+    /// Returns the deadline for a request that frees a znode or records finished work, and is repeated until it succeeds.
+    ///
+    /// Behind a backlog, it does not time out. It would lose its place, and might never be sent while the load lasts.
+    package func cleanupDeadline(after timeout: Duration) -> ContinuousClock.Instant {
+        .now + (hasRequestBacklog ? .unlimited : timeout)
+    }
+
     /// Sends as many parked requests as the limit allows, then marks the session as connected. Requests that are
     /// submitted in the meantime are queued behind the parked ones.
     ///

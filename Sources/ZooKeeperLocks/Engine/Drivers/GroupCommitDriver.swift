@@ -31,8 +31,8 @@ final class GroupCommitDriver: Sendable {
     }
 
     /// - Parameters:
-    ///   - timeout: How long to wait for the response, once the write has been sent.
-    ///   - owner: If it ends while the write waits for its group or for a connection, the write fails and is not sent.
+    ///   - timeout: How long to wait for the response, once the write has been passed to the session.
+    ///   - owner: If it ends while the write waits for its group or is parked, the write fails and is not sent.
     func submit(
         _ write: QueueWrite, in session: Session, timeout: Duration, owner: (any RequestOwner)? = nil,
         handler: @escaping Handler

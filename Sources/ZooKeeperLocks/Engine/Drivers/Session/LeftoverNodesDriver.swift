@@ -71,7 +71,8 @@ final class LeftoverNodesDriver: Sendable {
             guard let session else { continue }
             switch action {
             case .send(let query):
-                session.submitCounted(query.request, deadline: .now + session.timeout) { [self] in
+                session.submitCounted(query.request, deadline: session.cleanupDeadline(after: session.timeout)) {
+                    [self] in
                     post(.response(query, $0))
                 }
             case .startTimer:
