@@ -14,6 +14,8 @@ enum JobNotice: Equatable, Sendable {
     case removed
     case recordIsAhead(String)
     case scheduleChanged(from: String)
+    /// The previous schedule was waiting for the delay of this period, which the new one does not run.
+    case dropped(period: Int64)
     case schedulesDiffer(other: String)
     /// Two jobs, which are identified by their source locations, use the same path.
     case sharedPath(own: String, other: String)
@@ -45,6 +47,13 @@ struct JobReporter: Sendable {
         case .recordIsAhead(let warning): log(.warning, "\(warning)")
         case .scheduleChanged(let previous):
             log(.notice, "a job's schedule changes from '\(previous.sanitized)' to '\(job.schedule.summary)'")
+        case .dropped(let period):
+            log(
+                .warning,
+                """
+                a job's new schedule drops a period that was waiting for its jitter; unless an instance with the previous \
+                schedule still runs it, request a run if you need one
+                """, ["zookeeper.job.period": "\(period.timestamp)"])
         case .sharedPath(let own, let other):
             log(
                 .warning,

@@ -27,8 +27,9 @@ struct JobRunner {
         (self.job, self.origin, self.outlivesSchedule) = (job, origin, outlivesSchedule)
         (reporter, clock) = (JobReporter(job), ClockMonitor(job.options.clock))
         let jitter = JobJitter(upTo: job.options.maximumJitter, path: job.path)
-        policy = JobPolicy(job.schedule, options: job.options, jitter: jitter, startingAt: clock.read().now)
-        timetables = TimetablePolicy(job.schedule, jitter: jitter)
+        let timeline = JobTimeline(schedule: job.schedule, jitter: jitter)
+        policy = JobPolicy(timeline, options: job.options, startingAt: clock.read().now)
+        timetables = TimetablePolicy(timeline)
     }
 
     private var store: JobStore { job.ledger.store }
@@ -80,13 +81,19 @@ struct JobRunner {
             reporter.log(.warning, "a requested run was rejected: \(reason)")
         case .wait(let time):
             // After a conflict, the watch ends the sleep immediately.
-            if timetables.needsPublishing(timetable, over: control.value),
+            if timetables.needsPublishing(timetable, over: control.value, at: now),
                 try await change(control, { $0.timetable = timetable })
             {
                 timetables.recordPublished(timetable)
             }
             guard time != nil || outlivesSchedule else { return false }
-            await sleep(until: min(time ?? now + 86_400_000, limit), orChangeOf: watch)
+            var wakeUp = min(time ?? now + 86_400_000, limit)
+            if let publication = timetables.timeToAddDelay(of: timetable, to: control.value?.timetable),
+                publication > now
+            {
+                wakeUp = min(wakeUp, publication)
+            }
+            await sleep(until: wakeUp, orChangeOf: watch)
         case .checkLock(let period):
             let queue = try? await perform { [job] () async throws(ZooKeeperError) in
                 try await job.client.childrenAndWatch(job.path)
@@ -129,11 +136,13 @@ struct JobRunner {
         decision: JobPolicy.Decision, timetable: JobTimetable, now: Int64
     ) {
         let now = readClock()
-        let timetable = timetables.timetable(at: now, replacing: control?.timetable, record: record)
+        let position = policy.position(at: now, record: record)
+        let timetable = timetables.timetable(at: position, replacing: control?.timetable, record: record)
         let decision = policy.decide(
-            at: now, record: record, control: control, since: timetable.since, holdsLock: holdsLock)
+            .init(position: position, record: record, control: control, since: timetable.since, holdsLock: holdsLock))
+
         reporter.metrics.report(record, isPaused: control?.pause != nil)
-        if let notice = timetables.compare(control?.timetable, record: record) { reporter.report(notice) }
+        for notice in timetables.compare(control?.timetable, record: record, at: position) { reporter.report(notice) }
         for notice in policy.takeNotices() { reporter.report(notice) }
         return (decision, timetable, now)
     }
@@ -168,7 +177,7 @@ struct JobRunner {
             let (decision, timetable, now) = decide(state.record.value, state.control.value, holdsLock: true)
             guard case .run(let period, let request) = decision else { return }
             let publishes =
-                request == nil && timetables.needsPublishing(timetable, over: state.control.value)
+                request == nil && timetables.needsPublishing(timetable, over: state.control.value, at: now)
             let attempt: JobLedger.Attempt?
             do {
                 attempt = try await job.ledger.begin(

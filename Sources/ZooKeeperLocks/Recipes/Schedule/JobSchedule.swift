@@ -138,9 +138,12 @@ public struct JobSchedule: Sendable {
 
 /// One period of a schedule, in milliseconds since 1970.
 struct JobPeriod: Hashable, Sendable {
+    /// The scheduled time, which identifies the period.
     var start: Int64
-    /// `nil` for the last period of a schedule that ends.
+    /// When the next period is due, or `nil` for the last period of a schedule that ends.
     var end: Int64?
+    var delay: Int64 = 0
 
-    var length: Duration? { end.map { .milliseconds($0 - start) } }
+    var due: Int64 { start + delay }
+    var length: Duration? { end.map { .milliseconds($0 - due) } }
 }

@@ -38,8 +38,9 @@ public struct ScheduledJob: Sendable {
         /// default is `nil`, which allows attempts until the period ends. Requested runs are exempt.
         public var maximumLateness: Duration?
         /// If set, each period's first attempt is delayed by less than this, and by at most half of the period, so that jobs
-        /// with the same schedule do not start together. The job's path decides where in that range. The scheduled time stays
-        /// the same, but ``maximumLateness`` counts from the delayed start. Retries and requested runs are not delayed.
+        /// with the same schedule do not start together. The job's path decides where in that range. The job behaves as if its
+        /// schedule were shifted by that delay, so a period lasts until the next one's delay has ended, and ``maximumLateness``
+        /// counts from the delayed start. The body still receives the scheduled time. Requested runs are not delayed.
         public var maximumJitter: Duration?
         /// Whether an instance that starts up runs the current period if no instance was running when that period
         /// began, or if the job was paused then. That includes the period of the job's first deployment. The default is

@@ -3,49 +3,50 @@ struct TimetablePolicy: Sendable {
     /// How far the timetable of a paused job may fall behind, in milliseconds.
     private static let lagWhilePaused: Int64 = 10_000
 
-    private let schedule: JobSchedule
-    private let jitter: JobJitter
+    private let timeline: JobTimeline
     /// The timetable that this instance last published or found published.
     private var published: JobTimetable?
-    /// What the previous call of ``compare(_:record:)`` received.
+    /// What the previous call of ``compare(_:record:at:)`` received.
     private var seen: (timetable: JobTimetable?, holder: String?)?
 
-    init(_ schedule: JobSchedule, jitter: JobJitter) { (self.schedule, self.jitter) = (schedule, jitter) }
+    init(_ timeline: JobTimeline) { self.timeline = timeline }
+
+    private var schedule: JobSchedule { timeline.schedule }
 
     /// Returns this instance's timetable.
-    func timetable(at now: Int64, replacing stored: JobTimetable?, record: JobRecord?) -> JobTimetable {
-        var timetable = JobTimetable(schedule: schedule.summary, next: schedule.next(after: now))
-        // A period remains the next one during its delay, unless an instance without that delay has attempted it.
-        if jitter.limit > 0, let start = schedule.period(containing: now)?.start, record?.scheduled ?? .min < start,
-            now < start + jitter.delay(ofPeriodAt: start, in: schedule)
-        {
-            timetable.next = start
-        }
-        timetable.delay = timetable.next.map { jitter.delay(ofPeriodAt: $0, in: schedule) }.flatMap {
-            $0 > 0 ? $0 : nil
-        }
+    func timetable(at position: JobTimeline.Position, replacing stored: JobTimetable?, record: JobRecord?)
+        -> JobTimetable
+    {
+        var timetable = JobTimetable(schedule: schedule.summary, next: position.next)
+        if let delay = position.next.map(timeline.delay), delay > 0 { timetable.delay = delay }
+        timetable.since = startOfSchedule(at: position, replacing: stored, record: record)
+        return timetable
+    }
+
+    /// Returns ``JobTimetable/since``.
+    private func startOfSchedule(at position: JobTimeline.Position, replacing stored: JobTimetable?, record: JobRecord?)
+        -> Int64?
+    {
+        let now = position.now
         if let stored, !stored.isExternal {
-            // The new schedule takes over a period that is still waiting for its jitter.
-            var takeover = stored.due ?? .min > now ? stored.next : nil
-            if let start = takeover, start <= now {
-                takeover = max(start, stored.since ?? start, schedule.period(containing: now)?.start ?? start)
+            if matches(stored) {
+                if let since = stored.since { return min(since, now) }
+            } else if let due = stored.due, now < due {
+                return now
             }
-            timetable.since = (matches(stored) ? stored.since : takeover).map { min($0, now) }
         }
         // Version 0.3.0 publishes no timetable, so assume that its periods were as long as the current one.
-        if timetable.since == nil, let record, record.request == nil, !schedule.contains(record.scheduled),
-            let length = schedule.period(containing: now)?.length, .milliseconds(now - record.scheduled) < length
-        {
-            timetable.since = now
-        }
-        return timetable
+        guard let record, record.request == nil, !schedule.contains(record.scheduled),
+            let length = position.current?.length
+        else { return nil }
+        return .milliseconds(now - record.scheduled) < length ? now : nil
     }
 
     /// Returns whether to write `timetable`. Instances that disagree overwrite each other only once in each period.
     ///
     /// Publish it only when the current period has been attempted or skipped. An instance that starts later relies on
     /// that when it reports missed periods.
-    mutating func needsPublishing(_ timetable: JobTimetable, over control: JobControlRecord?) -> Bool {
+    mutating func needsPublishing(_ timetable: JobTimetable, over control: JobControlRecord?, at now: Int64) -> Bool {
         let stored = control?.timetable
         if timetable == stored { published = timetable }
         // Such a schedule has no next period in which to publish again.
@@ -56,16 +57,46 @@ struct TimetablePolicy: Sendable {
         {
             return false
         }
-        // Earlier versions and instances without the option omit the delay, which would make the job look late.
-        if let stored, stored.next == timetable.next, stored.delay ?? 0 < timetable.delay ?? 0 { return true }
-        return published == nil || published?.next != timetable.next
+        guard let published else { return true }
+        if let time = timeToAddDelay(of: timetable, to: stored) { return now >= time }
+        // Another schedule has taken over the waiting period, so this instance is probably being replaced.
+        if published.isWaitingForDelay(at: now), let stored, !stored.isExternal, !matches(stored) { return false }
+        return published.next != timetable.next
+    }
+
+    /// Returns when to publish `timetable` if `stored` has the same schedule but a shorter delay.
+    ///
+    /// Without the delay, the job would look late from its scheduled time on. Adding it any sooner would let an instance
+    /// that is being replaced leave its delay behind.
+    func timeToAddDelay(of timetable: JobTimetable, to stored: JobTimetable?) -> Int64? {
+        guard let stored, stored.next == timetable.next, let delay = timetable.delay, matches(stored) else {
+            return nil
+        }
+        return (stored.delay ?? 0) < delay ? stored.next : nil
     }
 
     mutating func recordPublished(_ timetable: JobTimetable) { published = timetable }
 
-    /// Returns a notice if another instance has published or used another schedule since the previous call.
-    mutating func compare(_ stored: JobTimetable?, record: JobRecord?) -> JobNotice? {
+    /// Returns what has to be reported about the schedules of other instances.
+    mutating func compare(_ stored: JobTimetable?, record: JobRecord?, at position: JobTimeline.Position) -> [JobNotice]
+    {
         defer { seen = (stored, record?.holder) }
+        let dropped = seen == nil ? droppedPeriod(of: stored, record: record, at: position) : nil
+        return [otherSchedule(in: stored, record: record), dropped].compactMap { $0 }
+    }
+
+    /// Returns a notice if the previous instances were waiting for the delay of a period that this one will not run.
+    private func droppedPeriod(of stored: JobTimetable?, record: JobRecord?, at position: JobTimeline.Position)
+        -> JobNotice?
+    {
+        guard let stored, stored.isWaitingForDelay(at: position.now), let waiting = stored.next else { return nil }
+        if let record, record.scheduled >= waiting { return nil }
+        if waiting == position.current?.start || waiting == position.next { return nil }
+        return .dropped(period: waiting)
+    }
+
+    /// Returns a notice if another instance has published or used another schedule since the previous comparison.
+    private func otherSchedule(in stored: JobTimetable?, record: JobRecord?) -> JobNotice? {
         if let stored, stored != seen?.timetable, !stored.isExternal, !matches(stored) {
             return seen == nil ? .scheduleChanged(from: stored.schedule) : .schedulesDiffer(other: stored.schedule)
         }

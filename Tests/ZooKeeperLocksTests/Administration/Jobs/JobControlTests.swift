@@ -8,14 +8,15 @@ import ZooKeeperTestKit
 
 @Suite(.lightweight) struct JobControlTests {
     @Test func onRequestInstanceReplacesAnotherTimetable() throws {
-        var (policy, control) = (TimetablePolicy(.onRequest, jitter: .init()), JobControlRecord())
-        let own = policy.timetable(at: 0, replacing: nil, record: nil)
+        let timeline = JobTimeline(schedule: .onRequest)
+        var (policy, control) = (TimetablePolicy(timeline), JobControlRecord())
+        let own = policy.timetable(at: timeline.position(at: 0), replacing: nil, record: nil)
         policy.recordPublished(own)
         for (stored, isReplaced) in [
             (own, false), (JobTimetable(schedule: "every 1d", next: 1, isExternal: true), true),
         ] {
             control.timetable = stored
-            let publishes = policy.needsPublishing(own, over: control)
+            let publishes = policy.needsPublishing(own, over: control, at: 0)
             #expect(publishes == isReplaced)
         }
     }

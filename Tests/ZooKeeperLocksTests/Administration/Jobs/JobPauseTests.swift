@@ -8,6 +8,7 @@ import ZooKeeperTestKit
 
 @Suite(.lightweight) struct JobPauseTests {
     private let job = JobFixture(at: january(5, 1))
+    private let timeline = JobTimeline(schedule: .every(.milliseconds(10)))
 
     /// Returns operations that record the times of the manual clock.
     private func control(_ client: ZooKeeperClient) throws -> JobControl {
@@ -37,9 +38,9 @@ import ZooKeeperTestKit
         control.timetable = JobTimetable(schedule: "", next: 10)
         for time: Int64 in [25, 45] { control.beginPause(.init(owner: .current(label: nil), reason: ""), at: time) }
         if let end { control.endPause(at: end) }
-        var policy = JobPolicy(.every(.milliseconds(10)), options: .init(), startingAt: 75)
+        var policy = JobPolicy(timeline, options: .init(), startingAt: 75)
         _ = policy.recordLock(isBusy: false, in: JobPeriod(start: 70, end: 80), at: 75)
-        _ = policy.decide(at: 75, record: nil, control: control, since: nil, holdsLock: false)
+        _ = policy.decide(.init(position: timeline.position(at: 75), control: control))
         var counts: [JobNotice.SkipReason: Int] = [:]
         for case .skipped(_, let count, let reason) in policy.takeNotices() { counts[reason, default: 0] += count }
         #expect(counts == (end == nil ? [.missed: 2, .paused: 5] : [.missed: 4, .paused: 3]))
@@ -71,12 +72,12 @@ import ZooKeeperTestKit
     @Test func periodRunsIfTheJobWasResumedDuringASlowRead() {
         var control = JobControlRecord()
         control.beginPause(.init(owner: .current(label: nil), reason: ""), at: 2)
-        var policy = JobPolicy(.every(.milliseconds(10)), options: .init(), startingAt: 1)
+        var policy = JobPolicy(timeline, options: .init(), startingAt: 1)
         policy.beginRead(at: 7)
-        _ = policy.decide(at: 11, record: nil, control: control, since: nil, holdsLock: false)
+        _ = policy.decide(.init(position: timeline.position(at: 11), control: control))
         control.endPause(at: 8)
         #expect(
-            policy.decide(at: 12, record: nil, control: control, since: nil, holdsLock: false)
+            policy.decide(.init(position: timeline.position(at: 12), control: control))
                 == .run(JobPeriod(start: 10, end: 20)))
     }
 

@@ -81,19 +81,44 @@ import ZooKeeperTestKit
     }
 
     @Test func scheduleThatTakesOverDuringTheDelayHasNoEarlierPeriods() {
-        let policy = TimetablePolicy(.every(.milliseconds(10)), jitter: .init())
-        for (since, expected) in [(nil, 130), (132, 132)] as [(Int64?, Int64)] {
+        let timeline = JobTimeline(schedule: .every(.milliseconds(10)))
+        for since in [nil, 132] as [Int64?] {
             let stored = JobTimetable(schedule: "other", next: 100, since: since, delay: 50)
-            #expect(policy.timetable(at: 135, replacing: stored, record: nil).since == expected)
+            let timetable = TimetablePolicy(timeline).timetable(
+                at: timeline.position(at: 135), replacing: stored, record: nil)
+            #expect(timetable.since == 135)
         }
+    }
+
+    @Test func instanceThatIsBeingReplacedDoesNotLeaveItsDelayBehind() async throws {
+        let old = try await job.start(options())
+        try await job.clock.advance(to: january(5, 12))
+        let new = try await job.start()
+        for minute in 1...2 { try await job.clock.advance(to: january(5, 12, minute), instances: 2) }
+        #expect(try await status().nextDelay == nil)
+        for instance in [old, new] { try await instance.stop() }
+    }
+
+    @Test func periodThatWasCompletedEarlyDoesNotRunAgainAfterARemoval() async throws {
+        try await job.operate(options()) { control in
+            try await job.clock.advance(to: january(5, 2) + 1)
+            try await control.requestRun()
+            try await job.clock.advance(to: january(5, 2) + 2)
+            try await control.remove()
+            try await job.clock.advance(to: january(5, 4))
+            #expect(try await control.status() == nil)
+        }
+        #expect(job.periods.all == [january(5, 2)])
     }
 
     @Test func instanceWithoutTheOptionRunsThePeriodEarlierAndOnce() async throws {
         let instances = [try await job.start(options()), try await job.start()]
         try await job.clock.advance(to: january(6, 4), instances: 2)
         #expect(try await status().nextScheduledTime == january(7, 2))
+        try await instances[1].stop()
+        try await job.clock.advance(to: january(7, 2))
         #expect(try await status().nextDelay == Self.delay)
-        for instance in instances { try await instance.stop() }
+        try await instances[0].stop()
         #expect(job.starts.all == [january(5, 2), january(6, 2)])
         #expect(await job.lines(containing: "schedule") == [])
     }

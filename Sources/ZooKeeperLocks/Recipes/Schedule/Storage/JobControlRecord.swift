@@ -85,7 +85,8 @@ struct JobTimetable: Hashable, Sendable, Codable {
     var schedule: String
     /// The start of the next period, or `nil` if there is none.
     var next: Int64?
-    /// When this schedule replaced one that had missed nothing. Its earlier periods were therefore not missed either.
+    /// When this schedule replaced one that had missed nothing. The periods that were due earlier were therefore not
+    /// missed either.
     var since: Int64?
     /// Whether another scheduler, such as cron, starts the runs.
     var isExternal = false
@@ -94,4 +95,10 @@ struct JobTimetable: Hashable, Sendable, Codable {
 
     /// When the next period's first attempt is due.
     var due: Int64? { next.map { $0 + (delay ?? 0) } }
+
+    /// Returns whether the next period's scheduled time has come, but not its due time.
+    func isWaitingForDelay(at now: Int64) -> Bool {
+        guard let next, let due else { return false }
+        return next <= now && now < due
+    }
 }

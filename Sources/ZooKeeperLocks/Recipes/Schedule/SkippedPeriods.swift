@@ -1,0 +1,97 @@
+/// Accounts for the periods that one instance of a job does not run, so that it reports each of them once.
+struct SkippedPeriods: Sendable {
+    /// The most periods that are counted after a gap, which limits the search through the schedule.
+    static let maximumCount: Int = 1000
+
+    private let timeline: JobTimeline
+    /// Every period that is scheduled up to this time has been attempted or reported.
+    private var accountedThrough: Int64?
+    private var reportedPeriod: Int64?
+    /// When a period that began before this instance counts as missed. The time is `.max` while the lock is busy.
+    private var miss: (period: Int64, time: Int64)?
+
+    init(_ timeline: JobTimeline) { self.timeline = timeline }
+
+    // MARK: Earlier periods
+
+    /// Returns the notices for the periods that have ended without an attempt.
+    mutating func accountForEndedPeriods(_ job: JobPolicy.Situation, pause: JobControlRecord.PauseTimes?) -> [JobNotice]
+    {
+        let reached = job.position.reached
+        // Earlier instances have accounted for the periods before the one that they last published.
+        let published = job.control?.timetable.map { ($0.next ?? .max) - 1 }
+        let known = min(reached, accountedThrough ?? published ?? job.record?.scheduled ?? reached)
+        accountedThrough = known
+        guard let current = job.position.current else { return [] }
+        accountedThrough = max(known, current.start - 1)
+
+        var start = known
+        if let attempted = job.record?.scheduled { start = max(start, attempted) }
+        if let since = job.since { start = max(start, timeline.reachedTime(at: since)) }
+        let skipped = Dictionary(grouping: periods(after: start, before: current.start)) {
+            period -> JobNotice.SkipReason in
+            pause?.contains(timeline.dueTime(of: period)) == true ? .paused : .missed
+        }
+        return JobNotice.SkipReason.allCases.compactMap { reason in
+            guard let periods = skipped[reason], let first = periods.first else { return nil }
+            return .skipped(from: first, count: periods.count, reason)
+        }
+    }
+
+    private func periods(after start: Int64, before end: Int64) -> [Int64] {
+        guard start < end - 1 else { return [] }
+        var periods: [Int64] = []
+        while periods.count < Self.maximumCount, let next = timeline.schedule.next(after: periods.last ?? start),
+            next < end
+        {
+            periods.append(next)
+        }
+        return periods
+    }
+
+    // MARK: The current period
+
+    /// Records that the period gets no further attempt, and returns a notice unless it has been reported.
+    mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, isStarted: Bool) -> JobNotice? {
+        if !isAccountedFor(period) {
+            accountedThrough = period.start
+        } else if !isStarted {
+            return nil
+        }
+        return once(.skipped(from: period.start, count: 1, reason), for: period)
+    }
+
+    /// Returns `notice` if it is the first one for the period.
+    mutating func once(_ notice: JobNotice, for period: JobPeriod) -> JobNotice? {
+        guard reportedPeriod != period.start else { return nil }
+        reportedPeriod = period.start
+        return notice
+    }
+
+    /// Returns whether there is no need to wait any longer for another instance to run the period.
+    func isKnownToBeMissed(_ period: JobPeriod, at now: Int64) -> Bool {
+        if isAccountedFor(period) { return true }
+        guard let miss, miss.period == period.start else { return false }
+        return miss.time <= now
+    }
+
+    /// Returns when to decide again, unless the lock or the control znode changes first.
+    mutating func recordLock(isBusy: Bool, in period: JobPeriod, at now: Int64) -> Int64 {
+        let time: Int64
+        if isBusy {
+            time = .max
+        } else if let miss, miss.period == period.start {
+            // Between two runs, an instance releases the lock and acquires it again.
+            time = min(miss.time, now + 1000)
+        } else {
+            time = now
+        }
+        miss = (period.start, time)
+        return min(time, period.end ?? now + 86_400_000)
+    }
+
+    private func isAccountedFor(_ period: JobPeriod) -> Bool {
+        guard let accountedThrough else { return false }
+        return period.start <= accountedThrough
+    }
+}
