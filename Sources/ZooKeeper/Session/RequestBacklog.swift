@@ -17,6 +17,9 @@ struct RequestBacklog {
     /// The limit on the sum of ``Request/bufferedSize``. The last request may exceed it, so that one of any size fits.
     static let byteLimit: Int = 2 << 20
 
+    /// Sending one parked request for each response would cost a system call and a packet for almost every request.
+    private static let batchSize: Int = 512
+
     private var phase: Phase = .sending
     private var sentCount: Int = 0
     private var sentBytes: Int = 0
@@ -51,7 +54,7 @@ struct RequestBacklog {
     mutating func recordParked() { if phase == .sending { phase = .parking } }
 
     /// Whether the session should send parked requests now, if it is connected.
-    var canResume: Bool { phase == .parking && hasRoom }
+    var canResume: Bool { phase == .parking && hasRoom && sentCount <= Self.countLimit - Self.batchSize }
 
     mutating func beginResuming() { phase = .resuming }
 
