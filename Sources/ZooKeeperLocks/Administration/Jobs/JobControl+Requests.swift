@@ -15,7 +15,8 @@ extension JobControl {
     /// run that has started.
     ///
     /// - Parameters:
-    ///   - scheduledTime: The ``JobRun/scheduledTime`` of the period to run, or `nil` for the current period.
+    ///   - scheduledTime: The ``JobRun/scheduledTime`` of the period to run, or `nil` for the latest period whose
+    ///     scheduled time has passed.
     ///   - user: Who requests the run, in at most 256 bytes. The default is the user who runs this process.
     ///   - startTimeout: How long the instances have to start the run. It begins again when another run ends.
     /// - Returns: The finished run, or `nil` if no instance started it in time. The request is then withdrawn, unless

@@ -70,7 +70,7 @@ public struct JobControl: Sendable {
 
     /// Ends a pause. It has no effect if the job is not paused.
     ///
-    /// A period that began during the pause runs only with ``ScheduledJob/Options/makesUpMissedPeriod``, or if one
+    /// A period that became due during the pause runs only with ``ScheduledJob/Options/makesUpMissedPeriod``, or if one
     /// run lasted for the whole pause.
     ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.

@@ -23,6 +23,8 @@ struct JobPolicy: Sendable {
         var holdsLock: Bool = false
 
         var now: Int64 { position.now }
+
+        func isBeforeSchedule(_ period: JobPeriod) -> Bool { since.map { period.start < $0 } ?? false }
     }
 
     private let timeline: JobTimeline
@@ -61,7 +63,13 @@ struct JobPolicy: Sendable {
         checkForInterruption(job)
 
         if let wrongUntil, job.now < wrongUntil { return .wait(until: wrongUntil) }
-        if let request = job.control?.request { return decide(request, at: job.now) }
+        if let request = job.control?.request {
+            let decision = decide(request, at: job.now)
+            if job.holdsLock, case .run(let requested, _) = decision {
+                reportPeriod(passedOverBy: requested, job, pause: pause)
+            }
+            return decision
+        }
         guard let period = job.position.current else { return .wait(until: job.position.next.map(timeline.dueTime)) }
         return decide(period, job, pause: pause)
     }
@@ -97,7 +105,7 @@ struct JobPolicy: Sendable {
         let due = dueTime(of: period, announced: job.control?.timetable)
         let isLate = options.maximumLateness.map { .milliseconds(job.now - due) > $0 } ?? false
         let wasMissed = !isStarted && due < activeSince
-        if wasMissed, let since = job.since, due < since { return .wait(until: period.end) }
+        if wasMissed, job.isBeforeSchedule(period) { return .wait(until: period.end) }
         if wasMissed, !options.makesUpMissedPeriod {
             if pause?.contains(due) == true { return skip(period, .paused, isStarted: false) }
             guard isLate || skipped.isKnownToBeMissed(period, at: job.now) else { return .checkLock(period) }
@@ -114,8 +122,22 @@ struct JobPolicy: Sendable {
     /// If the instances that this one replaces were waiting for this period or an earlier one, the period is neither
     /// missed nor late before the time that they announced.
     private func dueTime(of period: JobPeriod, announced: JobTimetable?) -> Int64 {
-        guard let next = announced?.next, next <= period.start, let due = announced?.due else { return period.due }
+        guard let announced, announced.announces(periodUpTo: period.start), let due = announced.due else {
+            return period.due
+        }
         return max(period.due, due)
+    }
+
+    /// A request can complete the next period during its delay, which ends the current one even if it has not been attempted.
+    private mutating func reportPeriod(
+        passedOverBy requested: JobPeriod, _ job: Situation, pause: JobControlRecord.PauseTimes?
+    ) {
+        guard let current = job.position.current, current.start < requested.start, !job.isBeforeSchedule(current) else {
+            return
+        }
+        if let attempted = job.record?.scheduled, attempted >= current.start { return }
+        let reason: JobNotice.SkipReason = pause?.contains(current.due) == true ? .paused : .missed
+        report(skipped.skip(current, reason, isStarted: false))
     }
 
     private mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, isStarted: Bool) -> Decision {

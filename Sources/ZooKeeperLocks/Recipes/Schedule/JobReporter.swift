@@ -51,8 +51,8 @@ struct JobReporter: Sendable {
             log(
                 .warning,
                 """
-                a job's new schedule drops a period that was waiting for its jitter; unless an instance with the previous \
-                schedule still runs it, request a run if you need one
+                a job's new schedule drops a period that was waiting for its jitter; check the job's history, and \
+                request a run only if no other has replaced it
                 """, ["zookeeper.job.period": "\(period.timestamp)"])
         case .sharedPath(let own, let other):
             log(

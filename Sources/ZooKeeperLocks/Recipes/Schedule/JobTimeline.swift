@@ -32,7 +32,7 @@ struct JobTimeline: Sendable {
     }
 
     /// Returns ``Position/reached``.
-    func reachedTime(at now: Int64, started: Int64? = nil) -> Int64 {
+    private func reachedTime(at now: Int64, started: Int64?) -> Int64 {
         // A delay is shorter than its period, so only the latest period can be waiting.
         guard jitter.limit > 0, let latest = schedule.period(containing: now)?.start else { return now }
         if let started, started >= latest { return now }

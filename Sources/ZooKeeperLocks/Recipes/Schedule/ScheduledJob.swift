@@ -34,7 +34,7 @@ public struct ScheduledJob: Sendable {
         /// If set, the delay doubles with each failed attempt of a period, from ``retryDelay`` up to this limit or a
         /// tenth of the period. The default is `nil`, which keeps the delay constant.
         public var maximumRetryDelay: Duration?
-        /// How long after its scheduled time an attempt may still start, including a retry. Must be at least 1 s. The
+        /// How long after its scheduled time plus any jitter an attempt may still start, including a retry. Must be at least 1 s. The
         /// default is `nil`, which allows attempts until the period ends. Requested runs are exempt.
         public var maximumLateness: Duration?
         /// If set, each period's first attempt is delayed by less than this, and by at most half of the period, so that jobs
@@ -43,7 +43,7 @@ public struct ScheduledJob: Sendable {
         /// counts from the delayed start. The body still receives the scheduled time. Requested runs are not delayed.
         public var maximumJitter: Duration?
         /// Whether an instance that starts up runs the current period if no instance was running when that period
-        /// began, or if the job was paused then. That includes the period of the job's first deployment. The default is
+        /// became due, or if the job was paused then. That includes the period of the job's first deployment. The default is
         /// `false`. Earlier periods are always skipped.
         public var makesUpMissedPeriod: Bool
         /// The time limit for one attempt, or `nil` for no limit. Without a limit, a body that hangs blocks all later

@@ -27,7 +27,7 @@ struct SkippedPeriods: Sendable {
 
         var start = known
         if let attempted = job.record?.scheduled { start = max(start, attempted) }
-        if let since = job.since { start = max(start, timeline.reachedTime(at: since)) }
+        if let since = job.since { start = max(start, since) }
         let skipped = Dictionary(grouping: periods(after: start, before: current.start)) {
             period -> JobNotice.SkipReason in
             pause?.contains(timeline.dueTime(of: period)) == true ? .paused : .missed

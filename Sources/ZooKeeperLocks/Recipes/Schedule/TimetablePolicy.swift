@@ -32,14 +32,18 @@ struct TimetablePolicy: Sendable {
             if matches(stored) {
                 if let since = stored.since { return min(since, now) }
             } else if let due = stored.due, now < due {
-                return now
+                // The new schedule includes its own waiting period, and a current one that replaces the announced one.
+                guard let current = position.current, stored.announces(periodUpTo: current.start) else {
+                    return position.reached
+                }
+                return min(max(current.start, stored.since ?? current.start), position.reached)
             }
         }
         // Version 0.3.0 publishes no timetable, so assume that its periods were as long as the current one.
         guard let record, record.request == nil, !schedule.contains(record.scheduled),
             let length = position.current?.length
         else { return nil }
-        return .milliseconds(now - record.scheduled) < length ? now : nil
+        return .milliseconds(now - record.scheduled) < length ? position.reached : nil
     }
 
     /// Returns whether to write `timetable`. Instances that disagree overwrite each other only once in each period.

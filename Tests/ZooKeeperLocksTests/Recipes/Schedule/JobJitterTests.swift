@@ -82,12 +82,38 @@ import ZooKeeperTestKit
 
     @Test func scheduleThatTakesOverDuringTheDelayHasNoEarlierPeriods() {
         let timeline = JobTimeline(schedule: .every(.milliseconds(10)))
-        for since in [nil, 132] as [Int64?] {
+        for (since, expected) in [(nil, 130), (132, 132)] as [(Int64?, Int64)] {
             let stored = JobTimetable(schedule: "other", next: 100, since: since, delay: 50)
             let timetable = TimetablePolicy(timeline).timetable(
                 at: timeline.position(at: 135), replacing: stored, record: nil)
-            #expect(timetable.since == 135)
+            #expect(timetable.since == expected)
         }
+    }
+
+    /// Version 1.0.0 does not run a period that is scheduled before the start of its schedule.
+    @Test func newScheduleStartsBeforeItsWaitingPeriod() async throws {
+        try await job.run(until: january(5, 2, 1), options())
+        try await job.operate(on: .cron("0 2,14 * * *", in: .gmt), options()) { control in
+            let since = try #require(try await control.store.read(JobControlRecord.self).value?.timetable?.since)
+            #expect(since <= january(5, 2).milliseconds)
+        }
+    }
+
+    @Test func addedJitterDoesNotMakeUpAPeriodFromBeforeTheSchedule() async throws {
+        let plain = ScheduledJob.Options(makesUpMissedPeriod: true)
+        try await job.run(until: january(5, 2, 1), on: .daily(hour: 1, in: .gmt), plain)
+        try await job.run(until: january(5, 15), plain)
+        try await job.run(until: january(5, 16), options(plain))
+        #expect(job.periods.all == [january(5, 1)])
+    }
+
+    @Test func periodThatARequestedRunPassesOverIsReported() async throws {
+        try await job.run(until: january(5, 4), options())
+        try await job.ensemble.with { try await $0.jobControl(job.path).requestRun() }
+        job.clock.now = january(7, 2, 1)
+        try await job.run(until: january(7, 4), options())
+        #expect(job.periods.all == [january(5, 2), january(7, 2)])
+        #expect(await job.lines(containing: "missed").map { $0.contains("2027-01-06") } == [true])
     }
 
     @Test func instanceThatIsBeingReplacedDoesNotLeaveItsDelayBehind() async throws {

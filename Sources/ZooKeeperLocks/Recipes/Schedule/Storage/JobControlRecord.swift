@@ -85,8 +85,8 @@ struct JobTimetable: Hashable, Sendable, Codable {
     var schedule: String
     /// The start of the next period, or `nil` if there is none.
     var next: Int64?
-    /// When this schedule replaced one that had missed nothing. The periods that were due earlier were therefore not
-    /// missed either.
+    /// When this schedule replaced one that had missed nothing. The periods that are scheduled earlier were therefore
+    /// not missed either.
     var since: Int64?
     /// Whether another scheduler, such as cron, starts the runs.
     var isExternal = false
@@ -95,6 +95,9 @@ struct JobTimetable: Hashable, Sendable, Codable {
 
     /// When the next period's first attempt is due.
     var due: Int64? { next.map { $0 + (delay ?? 0) } }
+
+    /// Returns whether the next period is scheduled at or before `time`.
+    func announces(periodUpTo time: Int64) -> Bool { next.map { $0 <= time } ?? false }
 
     /// Returns whether the next period's scheduled time has come, but not its due time.
     func isWaitingForDelay(at now: Int64) -> Bool {
