@@ -13,7 +13,9 @@ struct TimerHeap<Value> {
         var number: UInt64
         var slot: UInt64
 
-        func precedes(_ other: Entry) -> Bool { due < other.due || due == other.due && number < other.number }
+        func precedes(_ other: Entry) -> Bool {
+            due < other.due || (due == other.due && number < other.number)
+        }
     }
 
     private var heap: [Entry] = []

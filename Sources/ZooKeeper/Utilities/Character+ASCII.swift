@@ -1,0 +1,5 @@
+extension Character {
+    package var isASCIILetterOrDigit: Bool {
+        isASCII && (isLetter || isNumber)
+    }
+}
