@@ -12,6 +12,10 @@ package enum Request: Sendable {
     case authenticate(Credential)
     case commit([Transaction.Operation])
 
+    /// A quorum write that changes nothing. A quorum agrees on a failed check too, so it needs neither a permission nor
+    /// an existing chroot.
+    package static var emptyWrite: Request { .commit([.check(.root, version: nil)]) }
+
     package var operation: String {
         switch self {
         case .create: "create"

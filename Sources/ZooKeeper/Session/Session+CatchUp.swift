@@ -30,10 +30,9 @@ extension Session {
         sendCatchUpWrite()
     }
 
-    /// A quorum agrees on a failed check too, so this needs neither a permission nor an existing chroot.
     private func sendCatchUpWrite() {
         // After a timeout, the session would ignore the response, and so distrust the reads that follow it.
-        submitWithoutParking(.commit([.check(.root, version: nil)]), within: .unlimited) { [reference] result in
+        submitWithoutParking(.emptyWrite, within: .unlimited) { [reference] result in
             guard case .failure(let failure) = result, failure.code.isTransient else {
                 reference.session?.core.withLock { $0.freshness = .current }
                 return

@@ -64,7 +64,11 @@ extension Session {
 }
 
 extension Session.Core {
-    fileprivate var holdsNothing: Bool { lease.grantCount == 0 && delegate?.unfinishedWork.stoppingHolders ?? 0 == 0 }
+    fileprivate var holdsNothing: Bool {
+        guard lease.grantCount == 0 else { return false }
+        guard let delegate else { return true }
+        return delegate.unfinishedWork.stoppingHolders == 0
+    }
 
     /// Returns the shutdown's promise if it has nothing left to wait for.
     fileprivate mutating func checkShutdown(at now: Uptime) -> Promise<Void>? {

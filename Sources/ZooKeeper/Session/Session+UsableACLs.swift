@@ -7,8 +7,10 @@ extension Session {
 
     /// Returns whether this session is known to have the `create` permission on a znode with this ACL.
     package func isKnownUsable(_ acl: [ACL]) -> Bool {
-        acl.contains { $0.permissions.contains(.create) && ($0.scheme == "world" || $0.scheme == "auth") }
-            || core.withLock { $0.usableACLs.contains(acl) }
+        let includesThisSession = acl.contains { entry in
+            entry.permissions.contains(.create) && (entry.scheme == "world" || entry.scheme == "auth")
+        }
+        return includesThisSession || core.withLock { $0.usableACLs.contains(acl) }
     }
 
     /// Submits a request that creates a path, unless its ACL denies this session the `create` permission. In that case,

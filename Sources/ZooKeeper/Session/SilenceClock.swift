@@ -40,7 +40,9 @@ struct SilenceClock: Sendable {
         } else if !isCatchingUp(at: now) {
             usualPending = pending
         }
-        (start, hasConnected, isDisconnected) = (pending > 0 ? now : nil, true, false)
+        start = pending > 0 ? now : nil
+        hasConnected = true
+        isDisconnected = false
     }
 
     func isCatchingUp(at now: Uptime) -> Bool { lastOutage.map { now < $0.end } ?? false }

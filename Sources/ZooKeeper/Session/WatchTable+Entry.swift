@@ -13,9 +13,11 @@ extension WatchTable {
 
         init(_ path: NodePath, child: String, _ list: List) {
             if child.isEmpty, let parent = path.parent {
-                (self.parent, name) = (parent, String(path.name))
+                self.parent = parent
+                name = String(path.name)
             } else {
-                (parent, name) = (path, child)
+                parent = path
+                name = child
             }
             self.list = list
         }
@@ -63,7 +65,10 @@ extension WatchTable {
         var first: Subscriber?
         var others: [Subscriber] = []
 
-        init(target: Target, hash: Int) { (self.target, self.hash) = (target, hash) }
+        init(target: Target, hash: Int) {
+            self.target = target
+            self.hash = hash
+        }
 
         var subscribers: [Subscriber] { (first.map { [$0] } ?? []) + others }
         /// Whether the watch is set but has no subscribers.

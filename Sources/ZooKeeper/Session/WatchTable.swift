@@ -102,8 +102,15 @@ struct WatchTable {
                 guard entry.target == target else { return }
                 let isSet = entry.isSet && entry.connection == connection
                 progress =
-                    onResponse == nil
-                    ? .needsRequest : isSet ? .set : entry.isAwaitingResponse ? .requested : .needsRequest
+                    if onResponse == nil {
+                        .needsRequest
+                    } else if isSet {
+                        .set
+                    } else if entry.isAwaitingResponse {
+                        .requested
+                    } else {
+                        .needsRequest
+                    }
                 entry.append(Subscriber(handler: handler, number: number, isAwaitingResponse: progress != .set))
             }
         }
@@ -227,8 +234,10 @@ struct WatchTable {
     mutating func connectionChanged() { connection &+= 1 }
 
     mutating func removeAll() -> [Handler] {
-        (keys, followers) = ([:], [:])
-        (bytes, unusedBytes) = (0, 0)
+        keys = [:]
+        followers = [:]
+        bytes = 0
+        unusedBytes = 0
         return entries.removeAll().flatMap { $0.subscribers.compactMap(\.handler) }
     }
 

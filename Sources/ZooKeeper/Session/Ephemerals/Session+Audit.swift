@@ -32,7 +32,7 @@ extension Session {
         let start = Uptime.now
         var freed = 0
         // After a write has completed, every earlier write has too, unless a stalled server forwards it late.
-        if await perform(.commit([.check(.root, version: nil)]), deadline: .now + timeout).isResponse {
+        if await perform(.emptyWrite, deadline: .now + timeout).isResponse {
             let missing = await notOwned(snapshot.paths)
             freed = core.withLock { core in
                 let before = core.ephemerals.bytes

@@ -84,7 +84,8 @@ extension Session {
             // A request in a session that has ended is never sent, and must fail with the reason for that.
             if case .ended = core.connectionStatus { return .success { _ in } }
             let growth = core.ephemerals.growth(after: operations)
-            let (used, counted) = (core.ephemeralBytes, core.ephemerals.bytes)
+            let used = core.ephemeralBytes
+            let counted = core.ephemerals.bytes
             var drawn = growth <= 0 || used + growth <= ephemeralLimit ? 0 : nil
             if growth > 0, let ticket { drawn = core.delegate?.draw(growth, from: ticket, countedBytes: counted) }
             guard let drawn else {

@@ -141,7 +141,10 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     var firstUnconfirmedWrite: RoundTrip? {
         guard let latestConfirmedEnd = quorumWrites.last?.start.rewound(by: writeSpacing) else { return nil }
         // Search from the end, because a busy session has many confirmed writes and few others.
-        return quorumWrites[(quorumWrites.lastIndex { $0.end <= latestConfirmedEnd }.map { $0 + 1 } ?? 0)...].first
+        guard let lastConfirmed = quorumWrites.lastIndex(where: { $0.end <= latestConfirmedEnd }) else {
+            return quorumWrites.first
+        }
+        return quorumWrites[(lastConfirmed + 1)...].first
     }
 
     // MARK: Recording events
@@ -197,6 +200,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
             Self.keep(
                 RoundTrip(start: start, end: end), in: &quorumWrites, for: timeout, resolution: intervals.resolution)
         }
+
         let latestEnd = start.rewound(by: writeSpacing)
         let first = quorumWrites.last { $0.end <= latestEnd }
         let verifiedStart = injectedBugs.confirmsAfterOneWrite ? start : first?.start
@@ -205,6 +209,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
             confirmedUntil = max(confirmedUntil ?? confirmed, confirmed.advanced(by: intervals.lifetime))
             extendLease(confirmed)
         }
+
         // Do not extend a lease provisionally if it can be confirmed and has enough time left.
         let hasEnoughTime = validUntil.map { $0 > end.advanced(by: minimumRemaining) } ?? false
         guard first == nil || !hasEnoughTime, wasRecentlyActive(before: start) else { return }
@@ -217,7 +222,9 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     /// gap, the leader may be about to expire the session.
     private func wasRecentlyActive(before start: Instant) -> Bool {
         let recently = start.rewound(by: intervals.half)
-        return activities.last.map { $0.end >= recently } ?? false || floor.map { $0 >= recently } ?? false
+        if let last = activities.last, last.end >= recently { return true }
+        if let floor, floor >= recently { return true }
+        return false
     }
 
     /// Returns the latest instant from which the session is known to have its full timeout, based on the responses that

@@ -79,10 +79,12 @@ extension Session {
     ///
     /// New requests are parked. The session leaves when the others have completed, or if its last read gets no response.
     package func reconnectIfLeaseIsStuck() {
-        guard !leaseValidity.isExtensible, transport.network != nil,
-            let epoch = core.withLock({ $0.lease.beginReconnect(at: .now) ? $0.epoch : nil })
-        else { return }
-        leaveWhenDrained(epoch: epoch)
+        guard !leaseValidity.isExtensible, transport.network != nil else { return }
+        let epoch = core.withLock { core in
+            let hasBegun = core.lease.beginReconnect(at: .now)
+            return hasBegun ? core.epoch : nil
+        }
+        if let epoch { leaveWhenDrained(epoch: epoch) }
     }
 
     /// Responses arrive in order, so one read usually suffices. Another thread may still have been about to send.
@@ -149,17 +151,24 @@ extension Session {
             core.lease.lastDelayByOwnRequests = now
         }
 
-        guard core.lease.beginRequest(at: now) else { return .read }
+        let isHeartbeat = core.lease.beginRequest(at: now)
+        return isHeartbeat ? nextHeartbeat(&core) : .read
+    }
+
+    /// Selects the znodes for one heartbeat. Consecutive heartbeats rotate through all of them.
+    private func nextHeartbeat(_ core: inout Core) -> RenewalRequest {
         var readable: [(id: MonitoredNodeID, node: NodePath)] = []
         var unreadable: [(id: MonitoredNodeID, node: NodePath)] = []
         core.lease.monitoredNodes.forEach { key, monitoredNode in
             let entry = (MonitoredNodeID(key: key), monitoredNode.node)
             if monitoredNode.isReadable { readable.append(entry) } else { unreadable.append(entry) }
         }
+
         let first = readable.isEmpty ? 0 : core.lease.nextNodeIndex % readable.count
         let part = (readable[first...] + readable[..<first]).prefix(Self.maximumChecksPerHeartbeat)
         core.lease.nextNodeIndex = first + part.count
         guard !unreadable.isEmpty else { return .heartbeat(Array(part), unreadable: nil) }
+
         core.lease.lastUnreadableIndex = (core.lease.lastUnreadableIndex + 1) % unreadable.count
         return .heartbeat(Array(part), unreadable: unreadable[core.lease.lastUnreadableIndex])
     }

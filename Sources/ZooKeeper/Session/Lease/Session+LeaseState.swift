@@ -160,12 +160,13 @@ extension Session {
             // After a pause of the process, a queued response can be handled before the overdue timer. It must not
             // revive a lease that has expired, because the timer is about to end the grants that depend on it.
             if grantCount > 0, let until = clock.validUntil, until <= end { return }
-            // A request that was meant for the previous connection has started before the floor.
-            if let floor = clock.floor, case let previous = max(floor, clock.activities.last?.start ?? floor),
-                end - previous > intervals.longestGap
-            {
-                gapStart = previous
+
+            if let floor = clock.floor {
+                // A request that was meant for the previous connection has started before the floor.
+                let previous = max(floor, clock.activities.last?.start ?? floor)
+                if end - previous > intervals.longestGap { gapStart = previous }
             }
+
             let minimum = grantCount > 0 ? .zero : intervals.minimumRemaining + intervals.confirmation
             clock.recordResponse(from: start, to: end, isQuorumWrite: isQuorumWrite, minimumRemaining: minimum)
         }
@@ -174,7 +175,14 @@ extension Session {
             LeaseValidity(
                 validUntil: clock.validUntil, confirmedUntil: clock.confirmedUntil,
                 minimumRemaining: intervals.minimumRemaining,
-                isExtensible: !isReconnecting && gapStart.map { clock.base ?? $0 > $0 } ?? true)
+                isExtensible: !isReconnecting && countsFromAfterGap)
+        }
+
+        /// Whether the lease counts from after the latest gap, or there has been none.
+        private var countsFromAfterGap: Bool {
+            guard let gapStart else { return true }
+            guard let base = clock.base else { return false }
+            return base > gapStart
         }
 
         /// Whether a gap on the current connection keeps the lease from being extended.
@@ -189,10 +197,10 @@ extension Session {
         /// immediately. A reconnect can fail, so it must not start while a grant is held, and no grant starts during it.
         /// Slow servers cause gaps repeatedly, and get at most one reconnect per session timeout.
         mutating func beginReconnect(at now: Uptime) -> Bool {
-            guard clock.isConnected, grantCount == 0, !isReconnecting, isStuck,
-                lastReconnect.map({ now - $0 >= clock.timeout }) ?? true
-            else { return false }
-            (isReconnecting, lastReconnect) = (true, now)
+            guard clock.isConnected, grantCount == 0, !isReconnecting, isStuck else { return false }
+            if let lastReconnect, now - lastReconnect < clock.timeout { return false }
+            isReconnecting = true
+            lastReconnect = now
             return true
         }
 
