@@ -23,7 +23,8 @@ final class ACLVector: @unchecked Sendable {
         }
         let vector = UnsafeMutablePointer<ACL_vector>.allocate(capacity: 1)
         vector.initialize(to: ACL_vector(count: Int32(entries.count), data: data))
-        (self.entries, pointer) = (entries, UnsafePointer(vector))
+        self.entries = entries
+        pointer = UnsafePointer(vector)
     }
 
     deinit {

@@ -93,7 +93,8 @@ extension CClientTransport: PolicyDrivenTransport {
                 try register(lent, of: attempt, handle)
                 // See `Outbox`.
                 SocketOptions.setCorked(true, on: lent.descriptor)
-                (handle.socket, handle.connection) = (lent.descriptor, attempt.number)
+                handle.socket = lent.descriptor
+                handle.connection = attempt.number
             }
             handle.link = Link(attempt: attempt, start: .now, server: server, lent: lent)
             // The single-threaded build takes it when the event loop reports that the socket is writable.

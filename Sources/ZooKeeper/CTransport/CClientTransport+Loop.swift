@@ -85,7 +85,9 @@ extension CClientTransport {
         // the session is about to be notified. In that state the C client would probe for another server here, and
         // block while it waits for a response.
         guard c.is_unrecoverable(pointer) == 0, c.zoo_state(pointer) != c.ZOO_READONLY_STATE else { return }
-        var (socket, interest, wait) = (Int32(-1), Int32(0), timeval())
+        var socket = Int32(-1)
+        var interest = Int32(0)
+        var wait = timeval()
         let wasOffering = inbox.loan.isOffering
         guard c.zookeeper_interest(pointer, &socket, &interest, &wait) == ZOK.rawValue else { return }
         // Call again after an offer. The C client may have requested a pause instead of taking the socket, or the socket

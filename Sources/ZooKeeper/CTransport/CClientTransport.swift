@@ -77,7 +77,8 @@ final class CClientTransport: NetworkTransport {
     /// Closes the handle, which can block for up to six seconds. Call this once, on a dedicated thread.
     func close() {
         let socket = handle.withLock { handle in
-            (handle.isClosing, handle.dials) = (true, [:])
+            handle.isClosing = true
+            handle.dials = [:]
             return handle.pointer.flatMap { sendFinalRequest($0) ? handle.socket : nil }
         }
         if let socket {

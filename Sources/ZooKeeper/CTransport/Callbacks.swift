@@ -148,7 +148,8 @@ extension [ACL] {
         self = []
         guard let vector = vector?.pointee, let entries = vector.data else { return }
         for index in 0..<Int(Swift.max(0, vector.count)) {
-            let (scheme, id) = (entries[index].id.scheme, entries[index].id.id)
+            let scheme = entries[index].id.scheme
+            let id = entries[index].id.id
             append(
                 ACL(
                     ACL.Permissions(rawValue: entries[index].perms), scheme: scheme.map { String(cString: $0) } ?? "",

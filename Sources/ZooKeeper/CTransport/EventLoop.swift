@@ -30,7 +30,11 @@ final class EventLoop: Sendable {
         /// The number of the transport's connection attempt, or 0 for its wakeup descriptor.
         var connection: UInt32
 
-        init(transport: UInt32, connection: UInt32) { (self.transport, self.connection) = (transport, connection) }
+        init(transport: UInt32, connection: UInt32) {
+            self.transport = transport
+            self.connection = connection
+        }
+
         init(_ data: UInt64) { self.init(transport: UInt32(truncatingIfNeeded: data), connection: UInt32(data >> 32)) }
         var data: UInt64 { UInt64(connection) << 32 | UInt64(transport) }
     }

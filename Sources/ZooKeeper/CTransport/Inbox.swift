@@ -58,7 +58,9 @@ final class Inbox: @unchecked Sendable {
     let wakeupPipe = Locked<Int32>(-1)
 
     init(client: CClient, chroot: Chroot, log: LogSink) {
-        (self.client, self.chroot, self.log) = (client, chroot, log)
+        self.client = client
+        self.chroot = chroot
+        self.log = log
         alarm = LoopAlarm(usesEvent: client.isThreaded)
         content.initialize(to: Content())
         delivering.initialize(to: [])

@@ -36,7 +36,11 @@ final class SocketLoan: Sendable {
 
     /// Lets the C client's I/O thread exit. Call this before closing the handle.
     func end() {
-        state.withLock { ($0.handle, $0.offered, $0.hasEnded) = (nil, nil, true) }
+        state.withLock {
+            $0.handle = nil
+            $0.offered = nil
+            $0.hasEnded = true
+        }
         change.open()
     }
 
@@ -53,7 +57,8 @@ final class SocketLoan: Sendable {
         let (descriptor, wasSilent, hasEnded) = state.withLock { state in
             // If the C client (3.8.0) cannot send a request, it closes the connection without reporting that.
             let wasSilent = state.wasEstablished && state.handle.map { c.zoo_state($0) } == c.ZOO_NOTCONNECTED_STATE
-            (state.lent, state.wasEstablished) = (state.offered.take(), false)
+            state.lent = state.offered.take()
+            state.wasEstablished = false
             return (state.lent?.descriptor, wasSilent, state.hasEnded)
         }
         if let descriptor { return descriptor }
@@ -69,8 +74,9 @@ final class SocketLoan: Sendable {
 
     /// Takes a socket back from the C client, and returns `false` if `descriptor` is something else.
     func takeBack(_ descriptor: Int32, for inbox: Inbox) -> Bool {
+        let c: czk_client = inbox.client.c
         // Do not pass `errno` on, because the C client sets it to `EHOSTDOWN` at the end of the stream.
-        let (c, failure): (czk_client, ConnectionFailure) = (inbox.client.c, errno == ETIMEDOUT ? .timedOut : .closed)
+        let failure: ConnectionFailure = errno == ETIMEDOUT ? .timedOut : .closed
         let hasFailedHandshake = state.withLock { state -> Bool? in
             guard state.lent?.descriptor == descriptor else { return nil }
             state.lent.take()?.shutDown()

@@ -20,7 +20,8 @@ enum SystemCalls {
         private let storage = UnsafeMutablePointer<UnsafeRawPointer?>.allocate(capacity: 1)
 
         init(_ name: String, _ replacement: Function) {
-            (self.name, self.replacement) = (name, replacement)
+            self.name = name
+            self.replacement = replacement
             storage.initialize(to: nil)
         }
 

@@ -72,10 +72,10 @@ extension ZooKeeperClient {
     /// request. It therefore costs as much as a write, but needs no permission, and `path` need not exist.
     public func sync(_ path: NodePath = .root) async throws(ZooKeeperError) {
         try await perform("sync", path, mayRepeat: true) { session, deadline -> Result<Void, RequestFailure> in
-            // A quorum agrees on a failed check as on any other write.
-            let result = await session.perform(.commit([.check(.root, version: nil)]), deadline: deadline)
+            let result = await session.perform(.emptyWrite, deadline: deadline)
             guard case .failure(var failure) = result, !result.isResponse else { return .success(()) }
-            (failure.outcomeIsUnknown, failure.failedOperation) = (false, nil)
+            failure.outcomeIsUnknown = false
+            failure.failedOperation = nil
             return .failure(failure)
         }
     }

@@ -159,7 +159,8 @@ extension ZooKeeperClient {
             sasl: SASL? = nil,
             logger: Logger? = nil
         ) {
-            (self.servers, self.behaviorVersion) = (servers, behaviorVersion)
+            self.servers = servers
+            self.behaviorVersion = behaviorVersion
             if let sessionTimeout { self.sessionTimeout = sessionTimeout }
             if let requestTimeout { self.requestTimeout = requestTimeout }
             if let connectTimeout { self.connectTimeout = connectTimeout }

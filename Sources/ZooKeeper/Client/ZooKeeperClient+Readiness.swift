@@ -54,7 +54,7 @@ extension Session {
         var throttling: RequestFailure?
         while true {
             reconnectIfLeaseIsStuck()
-            let result = await perform(.commit([.check(.root, version: nil)]), deadline: deadline).map { _ in }
+            let result = await perform(.emptyWrite, deadline: deadline).map { _ in }
             switch result {
             case .success where !leaseValidity.isValid(at: .now): throttling = nil
             // A denied check never extends the lease, but the write of a lock call would.

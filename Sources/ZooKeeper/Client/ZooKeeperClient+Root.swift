@@ -24,7 +24,8 @@ extension ZooKeeperClient {
     ) async throws(ZooKeeperError) {
         // A temporary client must not replace the session of the one that uses this configuration.
         var configuration = configuration
-        (configuration.sessionFile, configuration.onNewSession) = (nil, nil)
+        configuration.sessionFile = nil
+        configuration.onNewSession = nil
         var servers = try configuration.validatedConnectString()
         let root = servers.chroot
         guard root != .root else { return }

@@ -19,14 +19,16 @@ struct CertificateFile: Equatable, Sendable {
 
     /// Reads the file, which can block.
     init(_ path: String, role: String) throws(ConnectionFailure) {
-        (self.path, self.role) = (path, role)
+        self.path = path
+        self.role = role
         func unreadable(_ reason: String) -> ConnectionFailure {
             .tls("cannot load the \(role) \(path) (\(reason)): check its path and permissions")
         }
         let file = open(path, O_RDONLY | O_CLOEXEC)
         guard file >= 0 else { throw unreadable(String(cString: strerror(errno))) }
         defer { close(file) }
-        var (bytes, buffer): ([UInt8], [UInt8]) = ([], Array(repeating: 0, count: 65_536))
+        var bytes: [UInt8] = []
+        var buffer: [UInt8] = Array(repeating: 0, count: 65_536)
         while case let count = read(file, &buffer, buffer.count), count != 0 {
             guard count > 0 || errno == EINTR else { throw unreadable(String(cString: strerror(errno))) }
             bytes += buffer.prefix(max(0, count))

@@ -11,7 +11,8 @@ struct DNSConstraints {
         _ domain: some BidirectionalCollection<UInt8>, contains name: some BidirectionalCollection<UInt8>
     ) -> Bool {
         let dot = UInt8(ascii: ".")
-        guard domain.first ?? dot == dot || name.dropLast(domain.count).last ?? dot == dot else { return false }
+        let domainStartsAtLabel = domain.isEmpty || domain.first == dot
+        if !domainStartsAtLabel, let preceding = name.dropLast(domain.count).last, preceding != dot { return false }
         return name.reversed().starts(with: domain.reversed()) { $0.lowercasedASCII == $1.lowercasedASCII }
     }
 

@@ -39,7 +39,8 @@ final class HandshakeGate: Sendable {
         state.withLock { state in
             guard var line = state.lines.removeValue(forKey: server) else { return nil }
             defer { state.lines[server] = line }
-            let (ahead, now) = (line.waiting.firstIndex(of: ticket) ?? 0, Uptime.now)
+            let ahead = line.waiting.firstIndex(of: ticket) ?? 0
+            let now = Uptime.now
             let free = limit - line.running.count { now - $0.start < Self.maximumDuration }
             guard ahead < free else { return (ahead, line.successes) }
             line.waiting.removeAll { $0 == ticket }

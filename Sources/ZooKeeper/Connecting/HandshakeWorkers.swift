@@ -21,7 +21,8 @@ final class HandshakeWorkers: Sendable {
         state.withLock { state in
             if state.threadCount < Self.maximumThreads, DetachedThread.startNow("zk-handshake", { self.run(handshake) })
             {
-                (state.threadCount, state.waiting) = (state.threadCount + 1, nil)
+                state.threadCount += 1
+                state.waiting = nil
             } else if state.threadCount > 0 {
                 state.waiting = handshake
             }

@@ -16,8 +16,8 @@ struct TLSHostName: Sendable {
     var isServerName: Bool {
         !HostResolver.isNumeric(text)
             && text.split(separator: ".", omittingEmptySubsequences: false).allSatisfy { label in
-                (1...63).contains(label.count) && label.first != "-" && label.last != "-"
-                    && label.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
+                guard (1...63).contains(label.count), label.first != "-", label.last != "-" else { return false }
+                return label.allSatisfy { $0.isASCIILetterOrDigit || $0 == "-" }
             }
     }
 }

@@ -48,7 +48,8 @@ final class SessionGauges: Sendable {
     private func sample() {
         let clients = state.withLock { state in
             let clients = state.clients.compactMap(\.client).filter { $0.state != .closed }
-            (state.clients, state.isScheduled) = (clients.map { Reference(client: $0) }, !clients.isEmpty)
+            state.clients = clients.map { Reference(client: $0) }
+            state.isScheduled = !clients.isEmpty
             return clients
         }
         let sessions = clients.map(\.health)

@@ -37,7 +37,8 @@ struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
     /// Returns this failure as one of the given server.
     func on(_ route: ServerRoute) -> Self {
         var failure = self
-        (failure.server, failure.hostName) = (route.address, route.name)
+        failure.server = route.address
+        failure.hostName = route.name
         return failure
     }
 

@@ -40,7 +40,11 @@ package enum Digest {
         for index in 16..<80 {
             words.append(rotate(words[index - 3] ^ words[index - 8] ^ words[index - 14] ^ words[index - 16], 1))
         }
-        var (a, b, c, d, e) = (state[0], state[1], state[2], state[3], state[4])
+        var a = state[0]
+        var b = state[1]
+        var c = state[2]
+        var d = state[3]
+        var e = state[4]
         for (index, word) in words.enumerated() {
             let (mixed, constant): (UInt32, UInt32) =
                 switch index {
@@ -49,7 +53,12 @@ package enum Digest {
                 case ..<60: ((b & c) | (b & d) | (c & d), 0x8F1B_BCDC)
                 default: (b ^ c ^ d, 0xCA62_C1D6)
                 }
-            (a, b, c, d, e) = (rotate(a, 5) &+ mixed &+ e &+ constant &+ word, a, rotate(b, 30), c, d)
+            let next = rotate(a, 5) &+ mixed &+ e &+ constant &+ word
+            e = d
+            d = c
+            c = rotate(b, 30)
+            b = a
+            a = next
         }
         for (index, value) in [a, b, c, d, e].enumerated() { state[index] = state[index] &+ value }
     }

@@ -74,7 +74,8 @@ enum DistinguishedName {
 
     /// Splits `text` at each separator that is neither escaped nor quoted.
     private static func split(_ text: ArraySlice<UInt8>, at separator: Unicode.Scalar) -> [ArraySlice<UInt8>] {
-        var (isEscaped, isQuoted) = (false, false)
+        var isEscaped = false
+        var isQuoted = false
         return text.split(omittingEmptySubsequences: false) { byte in
             defer { isEscaped = !isEscaped && byte == UInt8(ascii: "\\") }
             if !isEscaped, byte == UInt8(ascii: "\"") { isQuoted.toggle() }
@@ -88,7 +89,8 @@ enum DistinguishedName {
     }
 
     private static func unescaped(_ text: ArraySlice<UInt8>) -> [UInt8]? {
-        var (rest, value) = (text, [UInt8]())
+        var rest = text
+        var value = [UInt8]()
         while let byte = rest.popFirst() {
             if byte != UInt8(ascii: "\\") {
                 if byte != UInt8(ascii: "\"") { value.append(byte) }
@@ -104,8 +106,10 @@ enum DistinguishedName {
     }
 
     private static func escaped(_ value: [UInt8]) -> String {
-        let (space, backslash) = (UInt8(ascii: " "), UInt8(ascii: "\\"))
-        let (start, end) = (value.firstIndex { $0 != space } ?? 0, value.lastIndex { $0 != space } ?? -1)
+        let space = UInt8(ascii: " ")
+        let backslash = UInt8(ascii: "\\")
+        let start = value.firstIndex { $0 != space } ?? 0
+        let end = value.lastIndex { $0 != space } ?? -1
         let bytes = value.enumerated().flatMap { index, byte in
             index < start || index > end || #",=+<>#;"\"#.utf8.contains(byte) ? [backslash, byte] : [byte]
         }
@@ -129,7 +133,8 @@ enum DistinguishedName {
     private static func encoding(ofArcs arcs: [UInt32]) -> [UInt8] {
         let first = UInt64(arcs[0]) * 40 + UInt64(arcs[1])
         return ([first] + arcs.dropFirst(2).map { UInt64($0) }).flatMap { arc -> [UInt8] in
-            var (bytes, rest) = ([UInt8(arc & 0x7F)], arc >> 7)
+            var bytes = [UInt8(arc & 0x7F)]
+            var rest = arc >> 7
             while rest > 0 {
                 bytes.insert(UInt8(rest & 0x7F) | 0x80, at: 0)
                 rest >>= 7

@@ -16,7 +16,8 @@ public struct SessionFile: Hashable, Sendable {
 
     /// Creates the setting. The client creates the file, and makes it readable only by its owner.
     public init(path: String, closeDelay: Duration = .zero) {
-        (self.path, self.closeDelay) = (path, closeDelay)
+        self.path = path
+        self.closeDelay = closeDelay
     }
 
     package static let closeDelays: ClosedRange<Duration> = .zero ... .seconds(600)

@@ -22,9 +22,8 @@ package struct SessionRecord: Sendable {
 extension SessionRecord {
     package init?(text: some StringProtocol) {
         let fields = text.split(separator: " ")
-        let (numbers, password) = (
-            fields.prefix(3).compactMap { Int64($0) }, fields.dropFirst(3).compactMap { UInt8($0) }
-        )
+        let numbers = fields.prefix(3).compactMap { Int64($0) }
+        let password = fields.dropFirst(3).compactMap { UInt8($0) }
         guard fields.count == 19, numbers.count == 3, password.count == 16, numbers[0] != 0,
             (1...3_600_000).contains(numbers[1]),
             SessionFile.closeDelays.contains(.milliseconds(numbers[2]))

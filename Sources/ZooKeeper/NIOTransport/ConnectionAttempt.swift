@@ -41,7 +41,10 @@ final class ConnectionAttempt {
         _ id: ConnectionPolicy.Attempt, of transport: NIOTransport, workers: HandshakeWorkers,
         onEvent: @escaping (Event) -> Void
     ) {
-        (self.id, self.transport, self.workers, self.onEvent) = (id, transport, workers, onEvent)
+        self.id = id
+        self.transport = transport
+        self.workers = workers
+        self.onEvent = onEvent
     }
 
     func dial() {
@@ -75,7 +78,7 @@ final class ConnectionAttempt {
         guard let (ahead, successes) = HandshakeGate.shared.waitingPosition(of: gateTicket, route) else {
             return prepare()
         }
-        if successes != knownSuccesses ?? successes { onEvent?(.progress(nil)) }
+        if successes != (knownSuccesses ?? successes) { onEvent?(.progress(nil)) }
         transport.loop.assumeIsolated().scheduleTask(in: TimeAmount(HandshakeGate.pollingInterval(ahead: ahead))) {
             self.waitAtGate(knownSuccesses: successes)
         }

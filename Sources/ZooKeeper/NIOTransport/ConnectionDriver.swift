@@ -29,7 +29,9 @@ final class ConnectionDriver {
     private var isDelivering = false
 
     init(_ transport: NIOTransport, _ session: Session) {
-        (self.transport, self.session, timer) = (transport, session, LoopTimer(on: transport.loop))
+        self.transport = transport
+        self.session = session
+        timer = LoopTimer(on: transport.loop)
         policyTimer = LoopTimer(on: transport.loop)
     }
 

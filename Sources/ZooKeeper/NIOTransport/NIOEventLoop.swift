@@ -18,7 +18,8 @@ enum NIOEventLoop {
             if let running { return running }
             // SwiftNIO aborts the process if it cannot open the loop's three descriptors or start its own thread.
             if let shortage = ZooKeeperError.currentDescriptorShortage(count: 4) { throw shortage }
-            let (started, loop) = (Latch(), Promise<any NIOCore.EventLoop>())
+            let started = Latch()
+            let loop = Promise<any NIOCore.EventLoop>()
             let isStarted = DetachedThread.startNow("zk-nio") {
                 MultiThreadedEventLoopGroup.withCurrentThreadAsEventLoop {
                     loop.resolve($0)

@@ -10,7 +10,8 @@ package enum NIOQuery {
     package static func send(
         _ request: [UInt8], toHost host: String, port: UInt16, tls: TLS, limit: Int, timeout: Duration
     ) throws(ZooKeeperError) -> [UInt8] {
-        let (connector, loop) = (try NIOTLSConnector(tls), try NIOEventLoop.shared())
+        let connector = try NIOTLSConnector(tls)
+        let loop = try NIOEventLoop.shared()
         let lookup = HostResolver.resolve(ConnectString.Server(host: host, port: port))
         if let failure = lookup.failure {
             throw ZooKeeperError(.hostNotFound, operation: "connect", detail: "\(host): \(failure)")
@@ -33,9 +34,11 @@ package enum NIOQuery {
         _ request: [UInt8], to address: String, tls: NIOTLSConnector.Client?, limit: Int, timeout: Duration,
         on loop: any NIOCore.EventLoop
     ) throws(ConnectionFailure) -> [UInt8] {
-        let (result, isFinished) = (Promise<Result<[UInt8], ConnectionFailure>>(), Latch())
+        let result = Promise<Result<[UInt8], ConnectionFailure>>()
+        let isFinished = Latch()
         loop.execute {
-            var (response, connection): ([UInt8], ServerConnection?) = ([], nil)
+            var response: [UInt8] = []
+            var connection: ServerConnection? = nil
             let timer = LoopTimer(on: loop)
             func finish(_ outcome: Result<[UInt8], ConnectionFailure>) {
                 timer.cancel()

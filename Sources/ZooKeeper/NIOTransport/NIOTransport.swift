@@ -35,7 +35,8 @@ final class NIOTransport: PolicyDrivenTransport {
     {
         loop = try NIOEventLoop.shared()
         driver = .makeEmptyBox(eventLoop: loop)
-        (self.security, self.log) = (security, log)
+        self.security = security
+        self.log = log
         state = Locked(State(machine: ProtocolMachine(chroot: chroot, identity: identity)))
         self.policy = Locked(policy)
     }

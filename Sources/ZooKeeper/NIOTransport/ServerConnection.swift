@@ -38,7 +38,10 @@ final class ServerConnection: ChannelInboundHandler {
     private var isOpen = false
     private var hasReceivedData = false
 
-    init(tls: NIOTLSHandshake?, onEvent: @escaping (Event) -> Void) { (self.tls, self.onEvent) = (tls, onEvent) }
+    init(tls: NIOTLSHandshake?, onEvent: @escaping (Event) -> Void) {
+        self.tls = tls
+        self.onEvent = onEvent
+    }
 
     /// Starts connecting to a numeric address in the form that ``HostResolver`` returns. The caller limits the time.
     func connect(to address: String, on loop: any NIOCore.EventLoop) {
@@ -60,7 +63,8 @@ final class ServerConnection: ChannelInboundHandler {
     /// Starts TLS on an open connection, which reports ``Event/opened`` again when the handshake is complete.
     func startTLS(_ handshake: NIOTLSHandshake) {
         guard let pipeline = context?.pipeline.syncOperations else { return }
-        (tls, isOpen) = (handshake, false)
+        tls = handshake
+        isOpen = false
         do {
             try addTLSHandlers(to: pipeline)
         } catch {

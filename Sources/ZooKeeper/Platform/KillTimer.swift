@@ -10,9 +10,7 @@ import Musl
 package struct KillTimer: Sendable {
     /// The boot clock's reading at ``Uptime/origin``. A delay between the two reads can only make a sample too small.
     private static let origin: Duration = (0..<3).reduce(.zero) { best, _ in
-        var time = timespec()
-        clock_gettime(CLOCK_BOOTTIME, &time)
-        return max(best, .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec) - (Uptime.now - .origin))
+        max(best, .nanoseconds(BootClock.nanoseconds) - (Uptime.now - .origin))
     }
 
     private static let seccompRemedy: String =
@@ -31,8 +29,10 @@ package struct KillTimer: Sendable {
                 "the kernel cannot kill this process, because it has PID 1; start it under an init process, for "
                     + "example with `docker run --init`")
         }
-        var (event, timer) = (sigevent(), timer_t?.none)
-        (event.sigev_notify, event.sigev_signo) = (Int32(SIGEV_SIGNAL), SIGKILL)
+        var event = sigevent()
+        var timer = timer_t?.none
+        event.sigev_notify = Int32(SIGEV_SIGNAL)
+        event.sigev_signo = SIGKILL
         guard timer_create(CLOCK_BOOTTIME, &event, &timer) == 0 else {
             throw Self.error(
                 path,
@@ -47,9 +47,8 @@ package struct KillTimer: Sendable {
     ///
     /// If this method throws, the previous deadline remains.
     package func arm(at deadline: Uptime) throws(ZooKeeperError) {
-        let (seconds, attoseconds) = (Self.origin + (deadline - .origin)).components
         var setting = itimerspec()
-        setting.it_value = timespec(tv_sec: Int(seconds), tv_nsec: Int(attoseconds / 1_000_000_000))
+        setting.it_value = timespec(clockTime: Self.origin + (deadline - .origin))
         guard timer_settime(timer_t(bitPattern: id), TIMER_ABSTIME, &setting, nil) == 0 else {
             let cause = String(cString: strerror(errno))
             throw Self.error(path, "this process cannot set a timer (\(cause)); \(Self.seccompRemedy)")

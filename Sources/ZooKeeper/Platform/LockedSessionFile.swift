@@ -30,7 +30,10 @@ package final class LockedSessionFile: Sendable {
     /// The boot ID, the device and the inode.
     private let place: String
 
-    private init(_ descriptor: Int32, place: String) { (self.descriptor, self.place) = (descriptor, place) }
+    private init(_ descriptor: Int32, place: String) {
+        self.descriptor = descriptor
+        self.place = place
+    }
 
     deinit { close(descriptor) }
 

@@ -13,7 +13,9 @@ enum SocketOptions {
 
     /// Enlarges the send buffer to `size` bytes if it is smaller. The system may cap it at a lower value.
     static func growSendBuffer(to size: Int32, on socket: Int32) {
-        var (current, wanted, length) = (Int32(0), size, socklen_t(MemoryLayout<Int32>.size))
+        var current = Int32(0)
+        var wanted = size
+        var length = socklen_t(MemoryLayout<Int32>.size)
         guard getsockopt(socket, SOL_SOCKET, SO_SNDBUF, &current, &length) == 0, current < wanted else { return }
         setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &wanted, length)
     }

@@ -22,7 +22,8 @@ final class HostLookups: Sendable {
     private let logger: Logger
 
     init(logger: Logger, resolve: @escaping @Sendable (Server) -> HostResolver.LookupResult) {
-        (self.logger, self.resolve) = (logger, resolve)
+        self.logger = logger
+        self.resolve = resolve
     }
 
     /// Resolves `server` and calls `handler` with the result. If the process cannot start a thread, the lookup blocks

@@ -13,7 +13,9 @@ final class Resolution: Sendable {
 
     /// - Parameter onResult: Receives each result, including those that arrive after ``run(grace:while:)`` has returned.
     init(_ servers: [ConnectString.Server], _ lookups: HostLookups, onResult: @escaping @Sendable (Results) -> Void) {
-        (self.servers, self.lookups, self.onResult) = (servers, lookups, onResult)
+        self.servers = servers
+        self.lookups = lookups
+        self.onResult = onResult
     }
 
     var results: Results { state.withLock { $0 } }

@@ -13,7 +13,8 @@ struct BlockingRace {
 
     /// - Parameter delay: The head start of each attempt over the next one.
     init(_ addresses: [String], delay: Duration = .milliseconds(250)) {
-        (untried, self.delay) = (Self.alternatingFamilies(addresses), delay)
+        untried = Self.alternatingFamilies(addresses)
+        self.delay = delay
     }
 
     static func alternatingFamilies(_ addresses: [String]) -> [String] {

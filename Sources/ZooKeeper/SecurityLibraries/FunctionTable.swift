@@ -24,7 +24,8 @@ struct FunctionTable<Functions>: @unchecked Sendable {
             .currentDescriptorShortage()
                 ?? ZooKeeperError(.libraryMissing, operation: "connect", detail: "\(remedy) (\(reason))")
         }
-        var (found, reasons): ((SharedLibrary, String)?, [String]) = (nil, [])
+        var found: (SharedLibrary, String)? = nil
+        var reasons: [String] = []
         for name in names where found == nil {
             do {
                 found = (try SharedLibrary(name, prefersOwnSymbols: false), name)

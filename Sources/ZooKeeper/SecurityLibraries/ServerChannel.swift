@@ -10,7 +10,10 @@ final class ServerChannel: @unchecked Sendable {
     /// Whether the server has sent any data.
     private(set) var hasReceivedData = false
 
-    init(_ socket: StreamSocket, tls: TLSEngine?) { (self.socket, self.tls) = (socket, tls) }
+    init(_ socket: StreamSocket, tls: TLSEngine?) {
+        self.socket = socket
+        self.tls = tls
+    }
 
     /// Queues data for ``flush()``.
     func write(_ bytes: [UInt8]) throws(ConnectionFailure) {

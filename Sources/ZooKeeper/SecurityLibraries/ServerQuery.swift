@@ -24,7 +24,8 @@ package enum ServerQuery {
         _ request: [UInt8], toHost host: String, port: UInt16, tls: TLS?, limit: Int = 1 << 24, timeout: Duration
     ) throws(ZooKeeperError) -> Response {
         if let error = tls?.validationError { throw error }
-        let (deadline, connector) = (Uptime.now + timeout, try tls.map(TLSConnector.init))
+        let deadline = Uptime.now + timeout
+        let connector = try tls.map(TLSConnector.init)
         let lookup = HostResolver.resolve(ConnectString.Server(host: host, port: port))
         if let failure = lookup.failure {
             throw ZooKeeperError(.hostNotFound, operation: "connect", detail: "\(host): \(failure)")
@@ -62,7 +63,8 @@ package enum ServerQuery {
 
     static func silentAddresses(among addresses: [String], timeout: Duration) -> [String] {
         guard addresses.count > 1 else { return [] }
-        var (race, isReachable) = (BlockingRace(addresses, delay: .zero), false)
+        var race = BlockingRace(addresses, delay: .zero)
+        var isReachable = false
         let deadline = Uptime.now + timeout
         while race.next(until: deadline) != nil { isReachable = true }
         return isReachable ? race.pending.map { HostResolver.display($0.address) } : []
@@ -83,9 +85,8 @@ package enum ServerQuery {
         try server.connect()
         try server.send(request)
         var response = Response(bytes: try server.receive(upTo: limit))
-        (response.serverCertificates, response.clientCertificate) = (
-            tls?.serverCertificates ?? [], tls?.clientCertificate
-        )
+        response.serverCertificates = tls?.serverCertificates ?? []
+        response.clientCertificate = tls?.clientCertificate
         return response
     }
 }

@@ -14,7 +14,7 @@ extension HandshakeGate {
         defer { leave(ticket, server, hasSucceeded: hasSucceeded) }
         var known: Int?
         while let (ahead, successes) = waitingPosition(of: ticket, server) {
-            if successes != known ?? successes { onProgress() }
+            if successes != (known ?? successes) { onProgress() }
             known = successes
             // Poll, because the thread must also notice that its socket is closed.
             if client.waitUntilClosedByPeer(atMost: Self.pollingInterval(ahead: ahead)) { throw .timedOut }

@@ -27,7 +27,9 @@ final class Relay: Sendable {
     ///   - onTimeout: Called if the kernel ends the connection. The C client sees only that its socket is closed.
     init(server: ServerChannel, client: StreamSocket, response: [UInt8], onTimeout: @escaping @Sendable () -> Void = {})
     {
-        (self.server, self.client, self.onTimeout) = (server, client, onTimeout)
+        self.server = server
+        self.client = client
+        self.onTimeout = onTimeout
         state = Locked(State(unsentToClient: response[...]))
     }
 

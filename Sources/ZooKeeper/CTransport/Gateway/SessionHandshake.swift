@@ -46,7 +46,8 @@ struct SessionHandshake {
     private func authenticate(
         with sasl: any SASLExchange, _ firstToken: [UInt8], _ server: inout BlockingChannel
     ) throws(ConnectionFailure) {
-        let (requestID, opcode): (Int32, Int32) = (0, 102)
+        let requestID: Int32 = 0
+        let opcode: Int32 = 102
         var next: [UInt8]? = firstToken
         while let token = next {
             try server.send(([UInt8](integer: requestID) + [UInt8](integer: opcode) + token.framed).framed)

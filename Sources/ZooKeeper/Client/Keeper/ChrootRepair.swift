@@ -16,7 +16,9 @@ final class ChrootRepair: Sendable {
     private let state = Locked(State())
 
     init(_ client: any ClientStatus, _ directory: ServerDirectory, createRoot: ClientEnvironment.RootCreator?) {
-        (self.client, self.directory, self.createRoot) = (client, directory, createRoot)
+        self.client = client
+        self.directory = directory
+        self.createRoot = createRoot
     }
 
     /// Whether any session has confirmed that the chroot exists.
@@ -85,7 +87,8 @@ final class ChrootRepair: Sendable {
         guard let parent = parentServers.chroot.parent, parent != .root else { return chrootMissing }
         parentServers.chroot = parent
         var configuration = client.configuration
-        (configuration.servers, configuration.credentials) = (parentServers.description, client.credentials)
+        configuration.servers = parentServers.description
+        configuration.credentials = client.credentials
         do throws(ZooKeeperError) {
             try await createRoot(configuration)
         } catch {

@@ -34,7 +34,8 @@ struct ClientEnvironment: Sendable {
     }
 
     private static func checkNetworkTransport(_ configuration: Configuration) throws(ZooKeeperError) {
-        let (kind, logger) = (try ZooKeeperClient.TransportKind.select(configuration.transport), configuration.logger)
+        let kind = try ZooKeeperClient.TransportKind.select(configuration.transport)
+        let logger = configuration.logger
         guard logger.logLevel <= .debug, let name = try? configuration.tls.flatMap(kind.verifierName) else { return }
         logger.report(.debug, "selected the certificate verifier", metadata: ["zookeeper.tls.verifier": "\(name)"])
     }

@@ -20,7 +20,9 @@ final class EarlyFailover: Sendable {
     private let state = Locked(State())
 
     init(_ client: any ClientStatus, _ directory: ServerDirectory, _ factory: SessionFactory) {
-        (self.client, self.directory, self.factory) = (client, directory, factory)
+        self.client = client
+        self.directory = directory
+        self.factory = factory
     }
 
     var closedProbeCount: Int { state.withLock { $0.probeCount } }
@@ -81,7 +83,8 @@ final class EarlyFailover: Sendable {
         guard let (share, probe) = joined else { return record(forProbe: number) { $0.recordProbeFailure() } }
         let isWanted = state.withLock { state in
             guard state.probeCount == number else { return false }
-            (state.probe, state.share) = (probe, share)
+            state.probe = probe
+            state.share = share
             directory.setProbe(probe, for: .failover)
             return true
         }
@@ -100,7 +103,7 @@ final class EarlyFailover: Sendable {
     /// A follower can open a local session and respond to reads without a quorum, so only a transaction is evidence. The
     /// leader commits it even if its check fails.
     private func commit(on probe: Session, _ number: Int) {
-        probe.submit(.commit([.check(.root, version: nil)]), deadline: .now + probe.timeout) { [weak self] result in
+        probe.submit(.emptyWrite, deadline: .now + probe.timeout) { [weak self] result in
             self?.record(forProbe: number) { result.isResponse ? $0.recordCommit(at: .now) : $0.recordProbeFailure() }
         }
     }

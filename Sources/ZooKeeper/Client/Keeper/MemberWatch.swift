@@ -12,7 +12,10 @@ final class MemberWatch: Sendable {
     private let logger: Logger
     private let state = Locked(State())
 
-    init(usesTLS: Bool, logger: Logger) { (self.usesTLS, self.logger) = (usesTLS, logger) }
+    init(usesTLS: Bool, logger: Logger) {
+        self.usesTLS = usesTLS
+        self.logger = logger
+    }
 
     /// Calls `handler` if the configuration lists usable members, and `onChange` when it changes. The watch replaces that
     /// of the previous call.

@@ -29,8 +29,12 @@ final class OutageReporter: Sendable {
         _ client: any ClientStatus, _ directory: ServerDirectory, _ chroot: ChrootRepair,
         connectResult: Promise<Result<Void, ZooKeeperError>>, log: LogSink, metrics: ClientMetrics?
     ) {
-        (self.client, self.directory, self.chroot) = (client, directory, chroot)
-        (self.connectResult, self.log, self.metrics) = (connectResult, log, metrics)
+        self.client = client
+        self.directory = directory
+        self.chroot = chroot
+        self.connectResult = connectResult
+        self.log = log
+        self.metrics = metrics
     }
 
     private var logger: Logger { log.logger }
@@ -119,7 +123,8 @@ final class OutageReporter: Sendable {
             let unprobed = current.withLock { current in
                 closed.filter { current?.probedServers.insert($0).inserted == true }
             }
-            let (usesTLS, probe) = (client.configuration.tls != nil, PortProbe(firstBytes: transport.firstBytes))
+            let usesTLS = client.configuration.tls != nil
+            let probe = PortProbe(firstBytes: transport.firstBytes)
             let mismatch = unprobed.first { server in
                 let address = HostResolver.address(of: server)
                 return usesTLS ? probe.lacksTLS(address) : probe.requiresTLS(address)
@@ -150,7 +155,8 @@ final class OutageReporter: Sendable {
 
     /// Returns the description of a timeout, followed by any known causes.
     func explaining(_ timeout: String) -> String {
-        let (failures, outage) = (client.failures, current.withLock { $0 })
+        let failures = client.failures
+        let outage = current.withLock { $0 }
         let errors = [failures.openError, failures.rejection ?? failures.causeOfLoss, outage?.tlsError].compactMap {
             $0
         }

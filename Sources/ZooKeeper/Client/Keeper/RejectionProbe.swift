@@ -14,7 +14,8 @@ final class RejectionProbe: Sendable {
     private let current = Locked<Session?>(nil)
 
     init(_ directory: ServerDirectory, _ factory: SessionFactory) {
-        (self.directory, self.factory) = (directory, factory)
+        self.directory = directory
+        self.factory = factory
     }
 
     /// Returns how long a session must be disconnected before a probe is opened. The probe must then stay connected for

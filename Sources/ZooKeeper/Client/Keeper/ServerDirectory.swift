@@ -63,7 +63,8 @@ final class ServerDirectory: Sendable {
             state.lastUpdate += 1
             return state.lastUpdate
         }
-        let (resolution, isFinished) = (makeResolution(of: servers.servers), Promise<Void>())
+        let resolution = makeResolution(of: servers.servers)
+        let isFinished = Promise<Void>()
         let timer = TimerThread.shared.schedule(at: .now + client.configuration.connectTimeout) {
             isFinished.resolve(())
         }
@@ -153,7 +154,8 @@ final class ServerDirectory: Sendable {
         let (servers, resolution) = state.withLock { state in
             // Earlier addresses may now belong to another ensemble, which would accept a new session.
             state.book.forgetAddresses()
-            (state.lastRefresh, state.isResolving) = (.now, true)
+            state.lastRefresh = .now
+            state.isResolving = true
             return (state.servers, makeResolution(of: state.book.servers))
         }
         resolution.run { !client.isClosed && self.servers == servers }

@@ -21,7 +21,10 @@ final class SessionFactory: Sendable {
     private let entries = Locked<[Entry]>([])
 
     init(_ client: any ClientStatus, _ directory: ServerDirectory, environment: ClientEnvironment, log: LogSink) {
-        (self.client, self.directory, self.environment, self.log) = (client, directory, environment, log)
+        self.client = client
+        self.directory = directory
+        self.environment = environment
+        self.log = log
     }
 
     var isInMemory: Bool { environment.isInMemory }
@@ -101,7 +104,8 @@ final class SessionFactory: Sendable {
         _ identity: SessionIdentity, at targets: [ServerTarget], timeout: Duration? = nil,
         by deadline: ContinuousClock.Instant
     ) async throws(ZooKeeperError) -> ZooKeeperError.Code {
-        let (end, opened) = (Promise<ZooKeeperError.Code>(), Promise<Result<Session, ZooKeeperError>>())
+        let end = Promise<ZooKeeperError.Code>()
+        let opened = Promise<Result<Session, ZooKeeperError>>()
         DetachedThread.start("zk-farewell") { [self] in
             opened.resolve(
                 Result { () throws(ZooKeeperError) in
@@ -155,7 +159,8 @@ final class SessionFactory: Sendable {
 extension Session {
     /// The known servers, beginning with the latest one.
     var targetsFromCurrentServer: [ServerTarget] {
-        let (known, server) = (transport.network?.targets ?? [], server)
+        let known = transport.network?.targets ?? []
+        let server = server
         return known.filter { $0.route.address == server } + known.filter { $0.route.address != server }
     }
 }

@@ -124,7 +124,10 @@ struct SessionLifecycle<Handle: Sendable, Waiter: Sendable>: Sendable {
         case .connected(let session):
             return isEstablished ? [.endOutage(session), .publish(.connected)] : [.verify(session, attempt: attempt)]
         case .responded(let session):
-            (phase, failures, rejectionCount, lostConnections) = (.established(session), SessionFailures(), 0, 0)
+            phase = .established(session)
+            failures = SessionFailures()
+            rejectionCount = 0
+            lostConnections = 0
             return resumeWaiters() + [.endOutage(session), .publish(.connected), .finishConnect(.success(()))]
         case .disconnected(let session, let hadResponse):
             lostConnections = hadResponse ? 0 : lostConnections + 1

@@ -17,7 +17,10 @@ final class SessionFileKeeper: Sendable {
     private let logger: Logger
     private let state: PthreadLocked<State> = PthreadLocked(State())
 
-    init(_ settings: SessionFile, logger: Logger) { (self.settings, self.logger) = (settings, logger) }
+    init(_ settings: SessionFile, logger: Logger) {
+        self.settings = settings
+        self.logger = logger
+    }
 
     /// Takes the file's lock as soon as it is free.
     func start(for keeper: SessionKeeper, attempt: Int = 1) {

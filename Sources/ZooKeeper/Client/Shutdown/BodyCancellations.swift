@@ -40,8 +40,12 @@ package final class BodyCancellations: Sendable {
         checkInterval: Duration = .milliseconds(10),
         cpuTime: @escaping @Sendable () -> Duration = { DetachedThread.cpuTime }
     ) {
-        (self.checkInterval, self.cpuTime) = (checkInterval, cpuTime)
+        self.checkInterval = checkInterval
+        self.cpuTime = cpuTime
     }
+
+    /// The session's stop margin, up to ``CancellationPace/longestMargin``.
+    package var stopMargin: Duration { state.withLock { $0.pace.stopMargin } }
 
     func setStopMargin(_ margin: Duration) { state.withLock { $0.pace.stopMargin = margin } }
 
@@ -116,7 +120,8 @@ package final class BodyCancellations: Sendable {
         let start = Uptime.now
         let due = start + delay
         guard state.nextCheck.map({ due < $0 }) ?? true else { return }
-        (state.nextCheck, state.pace.finished) = (due, (0, .zero))
+        state.nextCheck = due
+        state.pace.finished = (0, .zero)
         _ = TimerThread.leaseDeadlines.schedule(atUptime: due) { self.check(intervalFrom: start, to: due) }
     }
 

@@ -59,7 +59,7 @@ package final class RunningBody: Sendable {
         let (isOwnTask, sharesBinding) = ancestry.innermost.state.withLock {
             ($0.identity?.isCurrent ?? false, $0.holder != nil && $0.binding == $ancestry.binding)
         }
-        let isAwaited = isOwnTask || sharesBinding && TaskLocalBinding.identifiesTaskTree
+        let isAwaited = isOwnTask || (sharesBinding && TaskLocalBinding.identifiesTaskTree)
         return (ancestry.outer + [Enclosing(body: ancestry.innermost, awaitsCurrentTask: true, taskDistance: 0)])
             .filter { $0.body.holder != nil }
             .map {
@@ -86,8 +86,12 @@ package final class RunningBody: Sendable {
     }
 
     package func begin() {
-        let (identity, binding) = (TaskIdentity.current, Self.$ancestry.binding)
-        state.withLock { ($0.identity, $0.binding) = (identity, binding) }
+        let identity = TaskIdentity.current
+        let binding = Self.$ancestry.binding
+        state.withLock {
+            $0.identity = identity
+            $0.binding = binding
+        }
     }
 
     package func end() {

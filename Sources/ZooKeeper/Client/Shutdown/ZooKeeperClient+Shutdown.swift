@@ -184,6 +184,6 @@ extension ZooKeeperClient {
     ///   continue so that the holder can finish.
     package func shutdownEndsWait(isForHolder: Bool) -> Bool {
         let stage = shutdownStage.withLock { $0 }
-        return stage == .closing || stage == .draining && !isForHolder
+        return stage == .closing || (stage == .draining && !isForHolder)
     }
 }

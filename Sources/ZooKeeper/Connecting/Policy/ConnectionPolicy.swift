@@ -103,7 +103,9 @@ struct ConnectionPolicy: Sendable {
     mutating func recordConnection(_ attempt: Attempt, timeout: Duration) {
         guard let start = handshake?.start, handshake?.attempt == attempt else { return }
         // Limit the rate of connections to a peer that accepts the session and then closes the connection.
-        (handshake, connection, earliestDial) = (nil, attempt, start + .milliseconds(100))
+        handshake = nil
+        connection = attempt
+        earliestDial = start + .milliseconds(100)
         // A peer that is not a server can report any value.
         sessionTimeout = max(timeout, .milliseconds(100))
         urgentLimit = sessionTimeout / 12

@@ -55,7 +55,9 @@ struct FailoverPolicy: Sendable {
             let isRetry = probe?.silence.start == silence.start
             // The caller may notice a silence only at the next renewal, which must not postpone the move.
             let start = isRetry ? now : min(now, max(due, silence.start + silence.step))
-            (phase, probe, earliestProbe) = (.connecting, (start, silence), now + silence.step / 2)
+            phase = .connecting
+            probe = (start, silence)
+            earliestProbe = now + silence.step / 2
             return .openProbe(limit: silence.step, isRetry: isRetry)
         }
         guard let silence, silence.start == probe?.silence.start else { return closeNeedlessProbe() }
@@ -70,7 +72,8 @@ struct FailoverPolicy: Sendable {
             return .commitOnProbe
         case .committing(let start, _) where now < start + silence.step: return .wait(until: start + silence.step)
         case .confirmed:
-            (phase, lastMove) = (.finished, now)
+            phase = .finished
+            lastMove = now
             return .move
         case .idle, .committing, .finished:
             phase = .idle

@@ -20,7 +20,8 @@ struct HandshakePolicy {
 
     mutating func recordSuccess() {
         connectionCount += 1
-        (failures, firstRenewal) = ([:], nil)
+        failures = [:]
+        firstRenewal = nil
     }
 
     /// Forgets the failures of servers that the session no longer uses.

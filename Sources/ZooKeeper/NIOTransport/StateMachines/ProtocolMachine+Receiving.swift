@@ -40,7 +40,9 @@ extension ProtocolMachine {
             return events.append(.expired)
         }
         guard response.timeout > .zero else { throw MalformedPacket() }
-        (identity, timeout, phase) = (response.identity, response.timeout, .authenticating)
+        identity = response.identity
+        timeout = response.timeout
+        phase = .authenticating
         continueAuthentication(with: saslToken.take())
     }
 

@@ -63,14 +63,18 @@ struct ProtocolMachine: Sendable {
     var lastSend = Uptime.origin
     var lastReceive = Uptime.origin
 
-    init(chroot: Chroot, identity: SessionIdentity?) { (self.chroot, self.identity) = (chroot, identity) }
+    init(chroot: Chroot, identity: SessionIdentity?) {
+        self.chroot = chroot
+        self.identity = identity
+    }
 
     // MARK: Connections
 
     /// Starts the handshake on a new connection.
     mutating func beginHandshake(saslToken: [UInt8]? = nil) {
         guard phase == .disconnected else { return }
-        (phase, self.saslToken) = (.handshaking, saslToken)
+        phase = .handshaking
+        self.saslToken = saslToken
         outgoing.append { $0.writeConnectRequest(identity: identity, timeout: timeout, lastZxid: lastZxid) }
     }
 
@@ -96,7 +100,8 @@ struct ProtocolMachine: Sendable {
     mutating func connectionLost() {
         if phase == .connected { events.append(.disconnected) }
         phase = phase == .closing || phase == .ended ? .ended : .disconnected
-        (frames, outgoing) = (FrameDecoder(), OutgoingPackets())
+        frames = FrameDecoder()
+        outgoing = OutgoingPackets()
         for request in pending {
             events.append(.completed(request.id, .failure(TransportError(code: .connectionLost, mayBeExecuted: true))))
         }
@@ -115,7 +120,8 @@ struct ProtocolMachine: Sendable {
 
     /// Sends a ping after a third of the session timeout without a request, and gives the server two thirds to respond.
     mutating func checkLiveness(at now: Uptime) -> Liveness {
-        let (silenceLimit, pingInterval) = (timeout * 2 / 3, timeout / 3)
+        let silenceLimit = timeout * 2 / 3
+        let pingInterval = timeout / 3
         guard now - lastReceive < silenceLimit else { return .serverIsSilent }
         if now - lastSend >= pingInterval {
             if phase == .connected { outgoing.append { $0.writePacket(xid: ReservedXID.ping, .ping) } }

@@ -24,7 +24,8 @@ struct WatchRegistry: Sendable {
     mutating func recordResponse(_ watch: RegisteredWatch, status: Int32) {
         let isMissing = status == ProtocolStatus.noNode && watch.list == .exists
         guard status == 0 || isMissing else { return }
-        let kind: Kind = isMissing ? .missing : watch.list == .children ? .children : .data
+        let kindIfPresent: Kind = watch.list == .children ? .children : .data
+        let kind: Kind = isMissing ? .missing : kindIfPresent
         func add(to entries: inout [(key: UInt64, kind: Kind)]) {
             guard !entries.contains(where: { $0 == (watch.id.key, kind) }) else { return }
             entries.removeAll { $0.key == watch.id.key }
@@ -56,7 +57,9 @@ struct WatchRegistry: Sendable {
     ///
     /// - Parameter prefixLength: The number of bytes that the chroot adds to each path.
     func batches(prefixLength: Int) -> [Batch] {
-        var (batches, batch, size): ([Batch], Batch, Int) = ([], Batch(), 0)
+        var batches: [Batch] = []
+        var batch: Batch = Batch()
+        var size: Int = 0
         for (path, entries) in watches {
             let length = 4 + prefixLength + path.string.utf8.count
             var previous: Kind?
@@ -64,9 +67,11 @@ struct WatchRegistry: Sendable {
             for (_, kind) in entries where kind != previous {
                 if size > 0, size + length > Self.maximumBatchSize {
                     batches.append(batch)
-                    (batch, size) = (Batch(), 0)
+                    batch = Batch()
+                    size = 0
                 }
-                (previous, size) = (kind, size + length)
+                previous = kind
+                size += length
                 switch kind {
                 case .data: batch.data.append(path)
                 case .missing: batch.missing.append(path)

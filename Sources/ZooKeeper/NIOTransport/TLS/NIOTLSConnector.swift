@@ -116,7 +116,8 @@ struct NIOTLSConnector: Sendable {
 
     /// Reads the files, which can block.
     func makeClient(host: String) throws(ConnectionFailure) -> Client {
-        let (host, source) = (try TLSHostName(host), try readFiles())
+        let host = try TLSHostName(host)
+        let source = try readFiles()
         // Hold the lock while decoding, so that concurrent handshakes wait for one result.
         let context = try Self.contexts.withLock { contexts throws(ConnectionFailure) in
             let known = contexts.first { $0.source == source }?.context

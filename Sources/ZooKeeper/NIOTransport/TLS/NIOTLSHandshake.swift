@@ -32,7 +32,8 @@ final class NIOTLSHandshake {
     init(_ client: NIOTLSConnector.Client) { self.client = client }
 
     func makeHandler() throws -> NIOSSLClientHandler {
-        let (context, name) = (client.context.context, client.host.isServerName ? client.host.text : nil)
+        let context = client.context.context
+        let name = client.host.isServerName ? client.host.text : nil
         let start: @Sendable ([NIOSSLCertificate], EventLoopPromise<NIOSSLVerificationResult>) -> Void
         switch client.context.trust {
         case .operatingSystem:
@@ -118,7 +119,8 @@ final class NIOTLSHandshake {
     /// Returns the number of the alert that `reason` describes, or of one that has the same explanation.
     private static func alert(in reason: String) -> Int? {
         guard reason.contains(" alert ") else { return nil }
-        let (handshakeFailure, badCertificate) = (40, 42)
+        let handshakeFailure = 40
+        let badCertificate = 42
         if reason.contains("handshake failure") { return handshakeFailure }
         return ["certificate", "unknown ca", "access denied"].contains { reason.contains($0) } ? badCertificate : nil
     }

@@ -6,7 +6,8 @@ extension ByteBuffer {
     /// Writes the packet that opens or resumes a session.
     mutating func writeConnectRequest(identity: SessionIdentity?, timeout: Duration, lastZxid: Int64) {
         writeFrame { packet in
-            let (protocolVersion, acceptsReadOnlyServer): (Int32, UInt8) = (0, 0)
+            let protocolVersion: Int32 = 0
+            let acceptsReadOnlyServer: UInt8 = 0
             packet.writeMultipleIntegers(
                 protocolVersion, lastZxid, Int32(clamping: timeout.milliseconds), identity?.id ?? 0)
             packet.writeField(identity?.password ?? [UInt8](repeating: 0, count: 16))

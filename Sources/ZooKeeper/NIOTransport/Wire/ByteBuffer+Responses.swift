@@ -32,7 +32,7 @@ extension ByteBuffer {
         }
         return ConnectResponse(
             timeout: .milliseconds(timeout), identity: SessionIdentity(id: id, password: try readData()),
-            isReadOnly: readInteger(as: UInt8.self) ?? 0 != 0)
+            isReadOnly: (readInteger(as: UInt8.self) ?? 0) != 0)
     }
 
     mutating func readResponseHeader() throws(MalformedPacket) -> ResponseHeader {

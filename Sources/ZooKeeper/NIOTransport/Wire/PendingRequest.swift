@@ -10,7 +10,9 @@ struct PendingRequest: Sendable {
     let operations: [Transaction.Operation]
 
     init(_ request: Request, xid: Int32, id: RequestID) {
-        (self.xid, opcode, self.id) = (xid, request.opcode, id)
+        self.xid = xid
+        opcode = request.opcode
+        self.id = id
         watch =
             switch request {
             case .get(let path, let watch?): RegisteredWatch(id: watch, path: path, list: .data)

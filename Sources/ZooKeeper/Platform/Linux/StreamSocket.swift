@@ -14,8 +14,10 @@ final class StreamSocket: Sendable {
 
     /// Starts connecting to a numeric address in the form that ``HostResolver`` returns.
     convenience init(connectingTo address: String) throws(ConnectionFailure) {
-        var (hints, list) = (addrinfo(), UnsafeMutablePointer<addrinfo>?.none)
-        (hints.ai_flags, hints.ai_protocol) = (AI_NUMERICHOST | AI_NUMERICSERV, Int32(IPPROTO_TCP))
+        var hints = addrinfo()
+        var list = UnsafeMutablePointer<addrinfo>?.none
+        hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV
+        hints.ai_protocol = Int32(IPPROTO_TCP)
         let (host, port) = HostResolver.split(address)
         guard getaddrinfo(host, port, &hints, &list) == 0, let info = list?.pointee else {
             throw ConnectionFailure(number: EINVAL)
@@ -60,10 +62,12 @@ final class StreamSocket: Sendable {
     ///
     /// - Throws: ``ConnectionFailure/closed`` at the end of the stream.
     func receive() throws(ConnectionFailure) -> [UInt8] {
-        var (count, number) = (0, Int32(0))
+        var count = 0
+        var number = Int32(0)
         let bytes = [UInt8](unsafeUninitializedCapacity: 16_384) { buffer, length in
             count = recv(descriptor, buffer.baseAddress, 16_384, 0)
-            (length, number) = (max(0, count), errno)
+            length = max(0, count)
+            number = errno
         }
         if count == 0 { throw .closed }
         if count < 0, number != EAGAIN { throw ConnectionFailure(number: number) }
@@ -96,7 +100,8 @@ final class StreamSocket: Sendable {
     private static let hangUp = Int16(EPOLLRDHUP.rawValue)
 
     private static func option(_ name: Int32, of descriptor: Int32) -> Int32? {
-        var (value, length) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
+        var value = Int32(0)
+        var length = socklen_t(MemoryLayout<Int32>.size)
         return getsockopt(descriptor, SOL_SOCKET, name, &value, &length) == 0 ? value : nil
     }
 

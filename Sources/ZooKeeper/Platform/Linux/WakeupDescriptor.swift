@@ -25,10 +25,10 @@ struct WakeupDescriptor: Sendable {
 
     /// Makes a timer readable after `delay`, replacing its previous deadline.
     func arm(after delay: Duration) {
-        let (seconds, attoseconds) = delay.components
         var specification = itimerspec()
+        specification.it_value = timespec(clockTime: delay)
         // Use at least one nanosecond, because zero would disarm the timer.
-        specification.it_value = timespec(tv_sec: Int(seconds), tv_nsec: max(1, Int(attoseconds / 1_000_000_000)))
+        specification.it_value.tv_nsec = max(1, specification.it_value.tv_nsec)
         timerfd_settime(rawValue, 0, &specification, nil)
     }
 

@@ -29,7 +29,9 @@ extension CyrusSASL {
 /// The DIGEST-MD5 mechanism.
 final class DigestExchange: SASLExchange {
     private enum Status {
-        static let (done, proceed, prompt): (Int32, Int32, Int32) = (0, 1, 2)
+        static let done: Int32 = 0
+        static let proceed: Int32 = 1
+        static let prompt: Int32 = 2
     }
 
     /// Serializes calls that use the library's global state, such as DIGEST-MD5's cache. The library locks that state
@@ -48,9 +50,12 @@ final class DigestExchange: SASLExchange {
     private var mechanism: String { "DIGEST-MD5 as \(user)" }
 
     init(user: String, password: String, library: CyrusSASL) throws(ConnectionFailure) {
-        (self.library, self.user, self.password) = (library, user, password)
+        self.library = library
+        self.user = user
+        self.password = password
         // ZooKeeper uses fixed names.
-        let (service, server) = ("zookeeper", "zk-sasl-md5")
+        let service = "zookeeper"
+        let server = "zk-sasl-md5"
         // This call may look up the local host name in DNS, so it must not hold the lock. It changes no global state.
         let creation = library.sasl_client_new(service, server, nil, nil, czk_sasl_callbacks(), 0, &connection)
         let status = Self.globalState.withLock { _ in
@@ -104,7 +109,8 @@ final class DigestExchange: SASLExchange {
     /// Returns the next token, or `nil` after a failure.
     private func step(_ challenge: [UInt8]) -> [UInt8]? {
         var prompts: UnsafeMutablePointer<czk_sasl_prompt>?
-        var (token, length): (UnsafeRawPointer?, UInt32) = (nil, 0)
+        var token: UnsafeRawPointer? = nil
+        var length: UInt32 = 0
         // The library parses challenges as C strings.
         let input = challenge + [0]
         for _ in 0..<4 {

@@ -47,7 +47,9 @@ extension GSSAPI {
         var minor: UInt32 = 0
         let major = KerberosExitGate.call { call(&minor) }
         guard major >> 16 != 0 else { return major & 1 != 0 }
-        var (ignored, position, text): (UInt32, UInt32, czk_gss_buffer) = (0, 0, czk_gss_buffer())
+        var ignored: UInt32 = 0
+        var position: UInt32 = 0
+        var text: czk_gss_buffer = czk_gss_buffer()
         let (status, type): (UInt32, Int32) = minor == 0 ? (major, 1) : (minor, 2)
         _ = KerberosExitGate.call { self.gss_display_status(&ignored, status, type, nil, &position, &text) }
         throw KerberosError(reason: String(decoding: take(&text), as: UTF8.self).sanitized, minorStatus: minor)

@@ -9,8 +9,12 @@ struct KerberosTarget: Hashable {
 
     init(_ server: SASL.KerberosServer, host: String) {
         switch server {
-        case .service(let service): (name, isService) = ("\(service)@\(host)", true)
-        case .principal(let principal): (name, isService) = (principal, false)
+        case .service(let service):
+            name = "\(service)@\(host)"
+            isService = true
+        case .principal(let principal):
+            name = principal
+            isService = false
         }
     }
 }
@@ -18,7 +22,9 @@ struct KerberosTarget: Hashable {
 /// A security context with one server.
 final class KerberosContext {
     private enum Flag {
-        static let (mutual, sequence, integrity): (UInt32, UInt32, UInt32) = (2, 8, 32)
+        static let mutual: UInt32 = 2
+        static let sequence: UInt32 = 8
+        static let integrity: UInt32 = 32
     }
 
     private let library: GSSAPI
@@ -33,14 +39,16 @@ final class KerberosContext {
 
     /// Blocks until the KDC has responded, unless the credential has a ticket for `target`.
     init(_ library: GSSAPI, _ credential: GSSAPI.Handle, _ target: KerberosTarget) throws(KerberosError) {
-        (self.library, self.credential) = (library, credential)
+        self.library = library
+        self.credential = credential
         self.target = try library.importName(target.name, isService: target.isService)
         context = GSSAPI.Handle { library.gss_delete_sec_context(&$0, &$1, nil) }
         firstToken = try advance([])
     }
 
     func advance(_ challenge: [UInt8]) throws(KerberosError) -> [UInt8] {
-        var (granted, seconds): (UInt32, Int32) = (0, 0)
+        var granted: UInt32 = 0
+        var seconds: Int32 = 0
         let (token, continues) = try library.transform(challenge) { minor, input, output in
             library.gss_init_sec_context(
                 minor, credential.pointer, &context.pointer, target.pointer, czk_gss_kerberos(),
@@ -48,7 +56,8 @@ final class KerberosContext {
                 &granted, &seconds)
         }
         guard continues || granted & Flag.mutual != 0 else { throw KerberosError(reason: "no mutual authentication") }
-        (isEstablished, expiry) = (!continues, .now + .seconds(seconds))
+        isEstablished = !continues
+        expiry = .now + .seconds(seconds)
         return token
     }
 

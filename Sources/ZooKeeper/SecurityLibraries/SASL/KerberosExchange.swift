@@ -8,7 +8,8 @@ final class KerberosExchange: SASLExchange {
     private(set) var isComplete = false
 
     init(host: String, login: KerberosLogin) {
-        (target, self.login) = (KerberosTarget(login.server, host: host), login)
+        target = KerberosTarget(login.server, host: host)
+        self.login = login
     }
 
     func handleRejection() -> ConnectionFailure {
@@ -25,7 +26,8 @@ final class KerberosExchange: SASLExchange {
         do {
             let existing = login.contextWithExistingTicket(for: target)
             let context = if let existing { existing } else { try login.contextWithNewTicket(for: target) }
-            (self.context, usesEarlierTicket) = (context, existing != nil)
+            self.context = context
+            usesEarlierTicket = existing != nil
             return context.firstToken
         } catch {
             // These numbers are in `<krb5/krb5.h>`.

@@ -17,7 +17,10 @@ struct KerberosLogin: Sendable {
     private let shared: Shared
 
     init(_ library: GSSAPI, server: SASL.KerberosServer, principal: String?, scope: SASLScope) {
-        (self.library, self.server, configuredPrincipal, self.scope) = (library, server, principal, scope)
+        self.library = library
+        self.server = server
+        configuredPrincipal = principal
+        self.scope = scope
         shared = scope.attachments.value(of: Shared.self) { Shared() }
     }
 

@@ -11,7 +11,8 @@ final class KerberosCache: Sendable {
 
     deinit {
         KerberosExitGate.cleanUp {
-            var (context, handle): (UnsafeMutableRawPointer?, UnsafeMutableRawPointer?) = (nil, nil)
+            var context: UnsafeMutableRawPointer? = nil
+            var handle: UnsafeMutableRawPointer? = nil
             guard library.krb5_init_context(&context) == 0 else { return }
             if library.krb5_cc_resolve(context, name, &handle) == 0 { _ = library.krb5_cc_destroy(context, handle) }
             library.krb5_free_context(context)
@@ -34,7 +35,8 @@ struct KerberosSource: Sendable {
     init(_ library: GSSAPI) {
         let variable = getenv("KRB5_CLIENT_KTNAME").map { String(cString: $0) }
         let name = variable ?? KerberosExitGate.call { Self.configuredKeytab(library) }
-        (self.library, keytab) = (library, name == "" ? nil : name)
+        self.library = library
+        keytab = name == "" ? nil : name
     }
 
     /// Returns a current credential. This call can block until the KDC has responded.
@@ -87,7 +89,8 @@ struct KerberosSource: Sendable {
     /// Returns `default_client_keytab_name` or its built-in default, unless that file is unreadable. The name is often a
     /// pattern for all users of a machine, most of whom have no keytab and run `kinit`.
     private static func configuredKeytab(_ library: GSSAPI) -> String? {
-        var (context, table): (UnsafeMutableRawPointer?, UnsafeMutableRawPointer?) = (nil, nil)
+        var context: UnsafeMutableRawPointer? = nil
+        var table: UnsafeMutableRawPointer? = nil
         guard library.krb5_init_context(&context) == 0 else { return nil }
         defer { library.krb5_free_context(context) }
         guard library.krb5_kt_client_default(context, &table) == 0 else { return nil }
@@ -98,7 +101,8 @@ struct KerberosSource: Sendable {
             library.krb5_kt_get_name(context, table, $0.bindMemory(to: CChar.self).baseAddress, UInt32(capacity))
         }
         guard status == 0 else { return nil }
-        let (name, type) = (String(decoding: text.prefix { $0 != 0 }, as: UTF8.self), "FILE:")
+        let name = String(decoding: text.prefix { $0 != 0 }, as: UTF8.self)
+        let type = "FILE:"
         return name.hasPrefix(type) && access(String(name.dropFirst(type.count)), R_OK) != 0 ? nil : name
     }
 }

@@ -24,7 +24,9 @@ final class KerberosTickets: Sendable {
 
     /// Starts the renewals, which end when this object is released or the client is closed.
     init(_ source: KerberosSource, principal: String, server: SASL.KerberosServer, scope: SASLScope) {
-        (self.source, self.principal, self.server) = (source, principal, server)
+        self.source = source
+        self.principal = principal
+        self.server = server
         scheduleCheck(at: .now + Self.firstDelay, scope)
     }
 
@@ -66,7 +68,8 @@ final class KerberosTickets: Sendable {
 
     private func check(_ scope: SASLScope) {
         guard let hosts = scope.hosts.withLock({ $0 })() else { return }
-        let (targets, now) = (Set(hosts.map { KerberosTarget(server, host: $0) }), Uptime.now)
+        let targets = Set(hosts.map { KerberosTarget(server, host: $0) })
+        let now = Uptime.now
         let times = entries.withLock { entries in targets.map { entries[$0]?.schedule.nextRequest ?? now } }
         let due = zip(targets, times).filter { $1 <= now }.map(\.0)
         guard !due.isEmpty else { return scheduleCheck(at: times.reduce(now + Self.checkInterval, min), scope) }

@@ -6,7 +6,8 @@ struct TicketSchedule {
     private(set) var failures = 0
 
     mutating func recordTicket(expiringAt expiry: Uptime, now: Uptime) {
-        (self.expiry, failures) = (expiry, 0)
+        self.expiry = expiry
+        failures = 0
         nextRequest = now + halfOfLifetime(at: now)
     }
 
@@ -18,7 +19,10 @@ struct TicketSchedule {
     }
 
     /// Leaves the next request to the handshake that follows, because only the rejection of a new ticket is final.
-    mutating func recordRejection(now: Uptime) { (expiry, nextRequest) = (.origin, now + .seconds(60)) }
+    mutating func recordRejection(now: Uptime) {
+        expiry = .origin
+        nextRequest = now + .seconds(60)
+    }
 
     private func halfOfLifetime(at now: Uptime) -> Duration { max(.seconds(1), (expiry - now) / 2) }
 }

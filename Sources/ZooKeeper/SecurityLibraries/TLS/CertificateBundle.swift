@@ -45,7 +45,8 @@ final class CertificateBundle: @unchecked Sendable {
                 certificates.append(certificate)
             }
         }
-        let (failure, noFurtherBlock) = (library.takeFailure(), 108)
+        let failure = library.takeFailure()
+        let noFurtherBlock = 108
         if isPEM, failure.number != noFurtherBlock {
             throw file.failure("a certificate in it is damaged or incomplete (\(failure.reason))")
         }

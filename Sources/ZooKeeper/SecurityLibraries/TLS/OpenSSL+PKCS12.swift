@@ -27,7 +27,9 @@ extension OpenSSL {
     }
 
     private func decrypt(_ store: OpaquePointer, password: String) -> [UInt8]? {
-        var (key, own, others): (OpaquePointer?, OpaquePointer?, UnsafeMutableRawPointer?) = (nil, nil, nil)
+        var key: OpaquePointer? = nil
+        var own: OpaquePointer? = nil
+        var others: UnsafeMutableRawPointer? = nil
         guard self.PKCS12_parse(store, password, &key, &own, &others) == 1 else { return nil }
         let text = self.BIO_new(self.BIO_s_mem())
         let certificates = [own].compactMap { $0 } + elements(of: others)

@@ -61,7 +61,8 @@ extension OpenSSL {
         if isCurrent(issuer) { return true }
         // An expired or future copy in the store must not hide a current one from the server, unless it is distrusted.
         let sent = elements(of: self.X509_STORE_CTX_get0_untrusted(verification))
-        let (forServers, rejected): (Int32, Int32) = (3, 2)
+        let forServers: Int32 = 3
+        let rejected: Int32 = 2
         return sent.contains { $0 == issuer } || self.X509_check_trust(issuer, forServers, 0) == rejected
             || !sent.contains { isCurrent($0) && hasSigned($0) }
     }

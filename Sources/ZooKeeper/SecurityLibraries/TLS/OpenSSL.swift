@@ -41,7 +41,8 @@ extension OpenSSL {
             czk_bind_openssl($0, $1)
         }
         // Without `OPENSSL_INIT_NO_ATEXIT`, `exit` would free the library's state while our threads are using it.
-        let (noCleanupAtExit, loadErrorStrings): (UInt64, UInt64) = (0x8_0000, 0x20_0002)
+        let noCleanupAtExit: UInt64 = 0x8_0000
+        let loadErrorStrings: UInt64 = 0x20_0002
         _ = self.OPENSSL_init_ssl(noCleanupAtExit | loadErrorStrings, nil)
     }
 
@@ -64,7 +65,8 @@ extension OpenSSL {
             ? (false, error >> 24, Int(error & 0xFFF))
             : (error & 0x8000_0000 != 0, (error >> 23) & 0xFF, Int(error & 0x7F_FFFF))
         if isSystemError { return Failure(reason: String(cString: strerror(Int32(reason)))) }
-        let (sslLibrary, firstAlert): (UInt, Int) = (20, 1000)
+        let sslLibrary: UInt = 20
+        let firstAlert: Int = 1000
         let isAlert = library == sslLibrary && (firstAlert..<firstAlert + 256).contains(reason)
         return Failure(
             alert: isAlert ? reason - firstAlert : nil, number: reason,

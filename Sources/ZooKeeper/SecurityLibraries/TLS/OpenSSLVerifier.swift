@@ -57,7 +57,8 @@ struct OpenSSLVerifier: Sendable {
         throws(ConnectionFailure)
     {
         let certificates = encodings.compactMap { library.reading($0) { library.d2i_X509_bio($0, nil) } }
-        let (sent, verification) = (library.OPENSSL_sk_new_null(), library.X509_STORE_CTX_new())
+        let sent = library.OPENSSL_sk_new_null()
+        let verification = library.X509_STORE_CTX_new()
         defer {
             library.X509_STORE_CTX_free(verification)
             library.OPENSSL_sk_free(sent)

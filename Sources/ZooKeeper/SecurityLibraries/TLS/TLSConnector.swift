@@ -16,7 +16,10 @@ final class TLSConnector: Sendable {
     private let identity = Locked<Identity?>(nil)
 
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
-    init(_ settings: TLS) throws(ZooKeeperError) { (self.settings, library) = (settings, try .shared()) }
+    init(_ settings: TLS) throws(ZooKeeperError) {
+        self.settings = settings
+        library = try .shared()
+    }
 
     /// Returns a new connection, which the caller must free. This call can block.
     func makeConnection() throws(ConnectionFailure) -> OpaquePointer {
@@ -53,7 +56,8 @@ final class TLSConnector: Sendable {
     /// Returns the reason if the connection cannot use `identity`.
     private func present(_ identity: Identity, on connection: OpaquePointer) -> ConnectionFailure? {
         defer { withExtendedLifetime(identity) {} }
-        let (certificates, file) = (identity.chain.certificates, identity.files[0])
+        let certificates = identity.chain.certificates
+        let file = identity.files[0]
         guard library.X509_check_private_key(certificates.first, identity.key.key) == 1 else {
             library.ERR_clear_error()
             let keyFile = identity.files[identity.files.count - 1]

@@ -9,7 +9,8 @@ package struct CertificateSummary: Hashable, Sendable {
     package var remainingValidity: Duration
 
     package init(subject: String, remainingValidity: Duration) {
-        (self.subject, self.remainingValidity) = (subject, remainingValidity)
+        self.subject = subject
+        self.remainingValidity = remainingValidity
     }
 }
 
@@ -40,7 +41,8 @@ extension TLSEngine {
     }
 
     private func summary(_ certificate: OpaquePointer?) -> CertificateSummary? {
-        var (days, seconds): (Int32, Int32) = (0, 0)
+        var days: Int32 = 0
+        var seconds: Int32 = 0
         guard let certificate,
             library.ASN1_TIME_diff(&days, &seconds, nil, library.X509_get0_notAfter(certificate)) == 1
         else { return nil }

@@ -16,9 +16,12 @@ final class TLSEngine {
     /// Reads the connector's files, which can block.
     init(_ connector: TLSConnector, host: String) throws(ConnectionFailure) {
         let name = try TLSHostName(host)
-        (library, settings, connection) = (connector.library, connector.settings, try connector.makeConnection())
+        library = connector.library
+        settings = connector.settings
+        connection = try connector.makeConnection()
         self.host = name
-        (incoming, outgoing) = (library.BIO_new(library.BIO_s_mem()), library.BIO_new(library.BIO_s_mem()))
+        incoming = library.BIO_new(library.BIO_s_mem())
+        outgoing = library.BIO_new(library.BIO_s_mem())
         library.SSL_set_bio(connection, incoming, outgoing)
 
         let setServerName: Int32 = 55
@@ -82,7 +85,8 @@ final class TLSEngine {
         library.ERR_clear_error()
         let result = call()
         if result > 0 { return Int(result) }
-        let (wantsRead, isClosed): (Int32, Int32) = (2, 6)
+        let wantsRead: Int32 = 2
+        let isClosed: Int32 = 6
         switch library.SSL_get_error(connection, result) {
         case wantsRead: return 0
         case isClosed: throw .closed

@@ -31,7 +31,10 @@ final class TrustContext: @unchecked Sendable {
         /// Locked while the context is created, so that concurrent handshakes wait for one result.
         let current = Locked<(source: Source, context: TrustContext)?>(nil)
 
-        init(file: String, password: String) { (self.file, self.password) = (file, password) }
+        init(file: String, password: String) {
+            self.file = file
+            self.password = password
+        }
     }
 
     /// The most recently used slot comes last.
@@ -84,14 +87,18 @@ final class TrustContext: @unchecked Sendable {
         guard let pointer = library.SSL_CTX_new(library.TLS_client_method()) else {
             throw .tls("cannot initialize OpenSSL (\(library.takeFailure().reason)): check its configuration file")
         }
-        (self.pointer, self.library) = (pointer, library)
+        self.pointer = pointer
+        self.library = library
         // Keep a higher minimum version from the system's configuration.
-        let (setMinimumVersion, getMinimumVersion, version12): (Int32, Int32, Int) = (123, 130, 0x0303)
+        let setMinimumVersion: Int32 = 123
+        let getMinimumVersion: Int32 = 130
+        let version12: Int = 0x0303
         let minimum = max(version12, library.SSL_CTX_ctrl(pointer, getMinimumVersion, 0, nil))
         guard library.SSL_CTX_ctrl(pointer, setMinimumVersion, minimum, nil) == 1 else {
             throw .tls("cannot require TLS 1.2 (\(library.takeFailure().reason)): check OpenSSL's configuration file")
         }
-        let (noRenegotiation, verifyPeer): (UInt64, Int32) = (1 << 30, 1)
+        let noRenegotiation: UInt64 = 1 << 30
+        let verifyPeer: Int32 = 1
         _ = library.SSL_CTX_set_options(pointer, noRenegotiation)
         library.SSL_CTX_set_verify(pointer, verifyPeer, nil)
         installIssuerCheck()

@@ -85,7 +85,8 @@ extension CertificateFile {
     ///
     /// swift-asn1 would reject files that OpenSSL reads, such as those with longer lines.
     private func pemBlocks(labelled label: String) -> [[UInt8]] {
-        var (blocks, body): ([[UInt8]], [UInt8]?) = ([], nil)
+        var blocks: [[UInt8]] = []
+        var body: [UInt8]? = nil
         for var line in bytes.split(separator: UInt8(ascii: "\n")) {
             if line.starts(with: Self.byteOrderMark) { line.removeFirst(3) }
             if line.starts(with: "-----BEGIN ".utf8), line.contains("\(label)-----".utf8) {

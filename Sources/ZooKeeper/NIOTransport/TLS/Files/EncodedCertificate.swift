@@ -16,7 +16,8 @@ struct EncodedCertificate: Sendable {
                 try? X509.DistinguishedName(derEncoded: $0)
             })
         else { return nil }
-        (self.node, self.subject) = (node, subject)
+        self.node = node
+        self.subject = subject
         for list in parts[1]?.children ?? [] {
             let usages = list.children.compactMap { try? ExtendedKeyUsage.Usage(oid: .init(derEncoded: $0)) }
             let listsServers = usages.contains(.serverAuth) || usages.contains(.any)

@@ -23,9 +23,9 @@ struct PasswordCipher {
 
     /// Returns `nil` for any other algorithm.
     init?(_ algorithm: ASN1Node) {
-        let (pbes2, pbkdf2, scrypt): (ASN1ObjectIdentifier, ASN1ObjectIdentifier, ASN1ObjectIdentifier) = (
-            "1.2.840.113549.1.5.13", "1.2.840.113549.1.5.12", "1.3.6.1.4.1.11591.4.11"
-        )
+        let pbes2: ASN1ObjectIdentifier = "1.2.840.113549.1.5.13"
+        let pbkdf2: ASN1ObjectIdentifier = "1.2.840.113549.1.5.12"
+        let scrypt: ASN1ObjectIdentifier = "1.3.6.1.4.1.11591.4.11"
         guard algorithm.kind == pbes2, let length = Self.keyLengths[algorithm[1, 1]?.kind],
             let function = algorithm[1, 0],
             let salt = function[1, 0]?.bytes, let rounds = function[1, 1]?.integer, Self.iterationRange ~= rounds

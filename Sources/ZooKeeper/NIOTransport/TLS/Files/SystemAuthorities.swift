@@ -17,12 +17,14 @@ struct SystemAuthorities: Equatable, Sendable {
     /// Reads the file, which can block. Returns `nil` if the operating system verifies chains itself, as macOS does.
     init?() {
         let environment = ProcessInfo.processInfo.environment
-        var (files, list) = (environment["SSL_CERT_FILE"].map { [$0] } ?? [], environment["SSL_CERT_DIR"] ?? "")
+        var files = environment["SSL_CERT_FILE"].map { [$0] } ?? []
+        var list = environment["SSL_CERT_DIR"] ?? ""
         if !(files + list.split(separator: ":").map(String.init)).contains(where: FileManager.default.isReadableFile) {
             #if canImport(Darwin)
             return nil
             #else
-            (files, list) = (files.isEmpty ? Self.standardFiles : [], environment["SSL_CERT_DIR"] ?? "/etc/ssl/certs")
+            files = files.isEmpty ? Self.standardFiles : []
+            list = environment["SSL_CERT_DIR"] ?? "/etc/ssl/certs"
             #endif
         }
         file = files.first(where: FileManager.default.isReadableFile).flatMap(Self.read)

@@ -54,7 +54,9 @@ enum ChainRestrictions {
             return "has the extension \(item.oid), which only OpenSSL can evaluate"
         }
         guard certificate.allows(.serverAuth) else { return "has an extended key usage that lacks serverAuth" }
-        let (keyExchange, certificateSigning, server): (UInt8, UInt8, UInt8) = (0xA8, 0x04, 0x40)
+        let keyExchange: UInt8 = 0xA8
+        let certificateSigning: UInt8 = 0x04
+        let server: UInt8 = 0x40
         guard let own = issued.first else {
             return allows(anyOf: keyExchange, in: .X509ExtensionID.keyUsage) && allows(anyOf: server, in: netscapeType)
                 ? nil : "has a key usage or type that excludes TLS servers"
@@ -64,7 +66,7 @@ enum ChainRestrictions {
         }
         // Only a root from before extensions existed may sign without being marked as an authority.
         let isMarked = ![nil, .notCertificateAuthority].contains(try? certificate.extensions.basicConstraints)
-        guard isMarked || certificate.version == .v1 && isLast && certificate.isSelfIssued else {
+        guard isMarked || (certificate.version == .v1 && isLast && certificate.isSelfIssued) else {
             return "is not marked as a CA"
         }
         guard let constraints = try? certificate.extensions.nameConstraints else { return nil }
@@ -78,8 +80,9 @@ enum ChainRestrictions {
 
 extension Certificate {
     var validityFailure: ConnectionFailure? {
-        Date() < notValidBefore
-            ? .serverCertificateNotValidYet : Date() > notValidAfter ? .serverCertificateExpired : nil
+        if Date() < notValidBefore { return .serverCertificateNotValidYet }
+        if Date() > notValidAfter { return .serverCertificateExpired }
+        return nil
     }
 
     func allows(_ usage: ExtendedKeyUsage.Usage) -> Bool {

@@ -52,9 +52,8 @@ enum EquivalentChain {
             return issuer.publicKey.isValidSignature(certificate.signature, for: certificate)
         }
         // See RFC 4055, section 3.1. The only supported mask uses the same hash, and the only salt is as long as the hash.
-        let (rsaPSS, mgf1): (ASN1ObjectIdentifier, ASN1ObjectIdentifier) = (
-            "1.2.840.113549.1.1.10", "1.2.840.113549.1.1.8"
-        )
+        let rsaPSS: ASN1ObjectIdentifier = "1.2.840.113549.1.1.10"
+        let mgf1: ASN1ObjectIdentifier = "1.2.840.113549.1.1.8"
         guard let key = _RSA.Signing.PublicKey(issuer.publicKey), certificate.declaredAlgorithm?.kind == rsaPSS,
             let fields = certificate.declaredAlgorithm?[1],
             [[0, 1, 2], [0, 1, 2, 3]].contains(fields.children.map(\.identifier.tagNumber)),

@@ -23,8 +23,8 @@ extension GeneralName {
 
     func satisfies(_ constraints: NameConstraints) -> Bool {
         let permitted = constraints.permittedSubtrees
-        return (permitted.contains { match($0) == .inside } || permitted.allSatisfy { match($0) == nil })
-            && constraints.excludedSubtrees.allSatisfy { match($0) ?? .outside == .outside }
+        let isPermitted = permitted.contains { match($0) == .inside } || permitted.allSatisfy { match($0) == nil }
+        return isPermitted && constraints.excludedSubtrees.compactMap { match($0) }.allSatisfy { $0 == .outside }
     }
 
     /// Returns `nil` if the constraint applies to another type of name.
@@ -35,12 +35,14 @@ extension GeneralName {
         case (.directoryName(let name), .directoryName(let base)):
             return Match(name.comparisonKey.starts(with: base.comparisonKey))
         case (.ipAddress(let name), .ipAddress(let base)):
-            let (address, network) = (name.bytes, base.bytes)
+            let address = name.bytes
+            let network = base.bytes
             guard [4, 16].contains(address.count), [8, 32].contains(network.count) else { return .unknown }
             let differences = zip(zip(address, network).map(^), network.dropFirst(address.count)).map(&)
             return Match(network.count == 2 * address.count && differences.allSatisfy { $0 == 0 })
         case (.rfc822Name(let name), .rfc822Name(let base)):
-            let (name, base) = (Self.split(name, at: "@"), Self.split(base, at: "@"))
+            let name = Self.split(name, at: "@")
+            let base = Self.split(base, at: "@")
             guard name.count == 2, base.count <= 2 else { return .unknown }
             guard base.count == 1 || base[0].isEmpty || base[0] == name[0] else { return .outside }
             return Self.match(host: name[1], base[base.count - 1])

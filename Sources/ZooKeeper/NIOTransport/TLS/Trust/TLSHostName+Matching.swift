@@ -22,7 +22,8 @@ extension TLSHostName {
         func labels(_ name: String) -> [ArraySlice<UInt8>] {
             name.utf8.lowercasedASCII.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         }
-        let (actual, wanted) = (labels(host), labels(pattern))
+        let actual = labels(host)
+        let wanted = labels(pattern)
         guard wanted.count > 2, wanted[0] == [UInt8(ascii: "*")], !host.contains("_") else { return actual == wanted }
         return actual.dropFirst() == wanted.dropFirst()
     }
