@@ -186,7 +186,9 @@ struct HistoryTimeline {
         for wait in waits { changes += [(wait.start, 1, 0), (wait.end ?? end, -1, 0)] }
         for claim in validityPeriods { changes += [(claim.start, 0, 1), (claim.end ?? end, 0, -1)] }
         changes.sort { $0.instant < $1.instant }
-        var (waiting, holding, longest) = (0, 0, Duration.zero)
+        var waiting = 0
+        var holding = 0
+        var longest = Duration.zero
         var start: Instant?
         for (index, change) in changes.enumerated() {
             waiting += change.waiting

@@ -67,7 +67,8 @@ public final class FaultProxy: Sendable {
     {
         let reservation = try PortReservation.any()
         let port = reservation.port
-        let (report, destination) = (ProxyReporter(), Destination(target))
+        let report = ProxyReporter()
+        let destination = Destination(target)
         self.reservation = reservation
         self.report = report
         self.eventLoop = eventLoop

@@ -222,7 +222,8 @@ final class Relay {
     func abandon() {
         guard !isAbandoned else { return }
         guard !isClosing, !toServer.hasEnded, !toClient.hasEnded else { return cut(reset: false) }
-        (isAbandoned, isClosing) = (true, true)
+        isAbandoned = true
+        isClosing = true
         toServer.discard()
         toClient.discard()
     }
