@@ -20,7 +20,7 @@ extension ZooKeeperClient {
     ///   ZooKeeper rejects a request, or ``LockError/cancelled(_:)``.
     @discardableResult
     public func revoke(_ entry: QueueEntry, reason: String? = nil) async throws(LockError) -> Bool {
-        guard reason?.utf8.count ?? 0 <= RevocationRequest.maximumReasonLength else {
+        if let reason, reason.utf8.count > RevocationRequest.maximumReasonLength {
             throw .session(
                 ZooKeeperError(
                     .dataTooLarge, operation: "revoke", path: entry.node,
@@ -139,7 +139,8 @@ extension ZooKeeperClient {
     private func withRetries(
         _ entry: QueueEntry, _ attempt: () async throws(ZooKeeperError) -> Result<Bool, LockError>
     ) async throws(LockError) -> Bool {
-        var (conflicts, lost) = (0, 0)
+        var conflicts = 0
+        var lost = 0
         while true {
             let result: Result<Bool, LockError>
             do throws(ZooKeeperError) {

@@ -40,6 +40,14 @@ enum BodyEnd: Sendable {
     case notStarted
     case failed
     case finished
+
+    init(hasBegun: Bool, hasResult: Bool) {
+        switch (hasBegun, hasResult) {
+        case (false, _): self = .notStarted
+        case (true, false): self = .failed
+        case (true, true): self = .finished
+        }
+    }
 }
 
 extension BodyRunner {
@@ -74,19 +82,25 @@ extension BodyRunner {
                 func inScope() -> Task<Void, any Error> { running.start { ReentrantScope.start(in: scope, task) } }
                 return span?.around(inScope) ?? inScope()
             }
+
             let task = begin {
                 Task {
                     // Captured so that the task runs on the caller's actor.
                     _ = isolation
                     running.begin()
                     defer { running.end() }
-                    guard preparesWork || collect() else { throw ReturnedGrant() }
+
+                    if !preparesWork {
+                        let isCollected = collect()
+                        guard isCollected else { throw ReturnedGrant() }
+                    }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
                     if let lost = lossError(.running) {
                         progress.lost = lost
                         return
                     }
+
                     // The body ends here, but nested scopes that joined the lease may still be running.
                     defer {
                         progress.lost = lossError(scope == nil ? .ended : .running)
@@ -98,6 +112,7 @@ extension BodyRunner {
                     progress.result = { result }
                 }
             }
+
             let bodyError = await withTaskCancellationHandler { () async -> (any Error)? in
                 if endsWithService {
                     await ServiceShutdown.observe {
@@ -119,11 +134,14 @@ extension BodyRunner {
                 progress.lost = progress.lost ?? finalLoss
             }
             removeStopHandler(stop)
-            let isReturned = preparesWork && !collect()
+
+            var isReturned = false
+            if preparesWork { isReturned = !collect() }
             span?.end(
                 progress.hasBegun && !isReturned && bodyError?.isCancellation == false ? bodyError : progress.lost)
-            await release(after: !progress.hasBegun ? .notStarted : progress.result == nil ? .failed : .finished)
+            await release(after: BodyEnd(hasBegun: progress.hasBegun, hasResult: progress.result != nil))
             scope?.leaveEnclosingScope()
+
             if isReturned, progress.result == nil { throw ReturnedGrant() }
             if let error = bodyError {
                 guard progress.hasBegun else { throw error }
@@ -135,36 +153,4 @@ extension BodyRunner {
             return result()
         }
     }
-}
-
-extension Lease: BodyRunner {
-    func lossError(_ stage: BodyStage) -> LockError? {
-        currentLoss(stage).map { .lost(path, $0, token: fencingToken) }
-    }
-
-    var client: ZooKeeperClient { contender.client }
-
-    func addStopHandler(for body: RunningBody) -> BodyStopID {
-        let handler = holder.addLossHandler(
-            LossHandler(
-                stop: { _ in body.cancel() },
-                notify: { [self] _ in
-                    // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
-                    if !isNested { holder.scheduleOverrunCheck(origin: origin) }
-                }))
-        guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
-        let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { body.cancel() } }
-        return BodyStopID(lossHandler: handler, observer: observer?.0)
-    }
-
-    func removeStopHandler(_ id: BodyStopID) {
-        holder.removeLossHandler(id.lossHandler)
-        if let observer = id.observer { contender.session?.removeObserver(observer) }
-    }
-
-    func collect() -> Bool { holder.collect() }
-
-    func checkCancelledWork() {}
-
-    var endsWithService: Bool { contender.configuration.bodyEndsAtShutdown && !contender.configuration.bodyIsService }
 }

@@ -22,14 +22,17 @@ final class CancellationShield: Sendable {
             return stage == .working
         }
         guard mayBegin else { throw CancellationError() }
+
         // The work may use a resource that an enclosing lock protects.
         let body = RunningBody.enclosing.last?.body
         let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.stopping { body?.cancel() }
         defer { enclosingLoss?.end() }
+
         // A body that has only started the calling task shows that it depends on the work by cancelling that task.
         let distantLoss = EnclosingLoss(in: RunningBody.enclosing, ignoring: lease, includingStarters: true)?.stopping {
             [self] in
-            if stage.withLock({ exchange(&$0, with: .enclosingLockLost) }) == .cancelled { body?.cancel() }
+            let previous = stage.withLock { exchange(&$0, with: .enclosingLockLost) }
+            if previous == .cancelled { body?.cancel() }
         }
         defer { distantLoss?.end() }
         return try await work()
@@ -37,7 +40,9 @@ final class CancellationShield: Sendable {
 
     /// Records the caller's cancellation, and returns whether the body continues.
     func absorbsCancellation() -> Bool {
-        guard stage.withLock({ exchange(&$0, with: .cancelled) }) == .working else { return false }
+        let previous = stage.withLock { exchange(&$0, with: .cancelled) }
+        guard previous == .working else { return false }
+
         if lease.contender.configuration.maximumHold == nil {
             lease.contender.limitHold(to: limit, forcesRelease: false)
             _ = lease.holder.onLoss { [client = lease.client, path = lease.path] reason in

@@ -20,7 +20,8 @@ extension HeldResource {
     ///
     /// - Parameter start: When the call's task was last known to run, or `nil` if it is running now.
     @inline(__always) func awaitCollection(in session: Session, callSince start: @autoclosure () -> Uptime? = nil) {
-        let (services, timeout) = (session.services, session.timeout)
+        let services = session.services
+        let timeout = session.timeout
         let limit = services.returnedGrants.withLock { $0 }.shortLimit(forCallSince: start(), sessionTimeout: timeout)
         let expire: @Sendable () -> Void = { [self, isShort = limit != nil] in
             returnGrant(in: session, hadShortLimit: isShort)
@@ -42,13 +43,17 @@ extension HeldResource {
     /// the time limit still applies, because only the start of that body collects the grant.
     func receive(for collector: CallPlan.Collector?) -> Bool {
         let bodyWillCollect = collector == .body && !isReturned
-        return bodyWillCollect || collect()
+        if bodyWillCollect { return true }
+        return collect()
     }
 
     /// Returns `false` if the grant has been returned, in which case the call must wait again.
     func collect() -> Bool {
-        switch withHoldState({ exchange(&$0.collection, with: $0.collection.isReturned ? .returned(nil) : .collected) })
-        {
+        let previous = withHoldState { state in
+            let next: GrantCollection = state.collection.isReturned ? .returned(nil) : .collected
+            return exchange(&state.collection, with: next)
+        }
+        switch previous {
         case .collected: break
         case .awaited(let session, let id): session.services.deferredWork.cancel(id)
         case .awaitedPrecisely(let timer): TimerThread.shared.cancel(timer)
@@ -64,20 +69,26 @@ extension HeldResource {
     var isReturned: Bool { withHoldState { $0.collection.isReturned } }
 
     private func returnGrant(in session: Session, hadShortLimit: Bool) {
-        let (timeout, isResponding) = (session.timeout, client.isServerResponding)
+        let timeout = session.timeout
+        let isResponding = client.isServerResponding
         let (isUncollected, isHeld) = withHoldState { state in
             if case .collected = state.collection { return (false, false) }
-            if let end = state.lastRequest.map({ (isResponding ? $0 : .now) + timeout }), .now < end {
+
+            // A task that has sent a request gets another timeout, which does not run while the servers are silent.
+            let end = state.lastRequest.map { (isResponding ? $0 : .now) + timeout }
+            if let end, .now < end {
                 let timer = TimerThread.shared.schedule(atUptime: end) {
                     self.returnGrant(in: session, hadShortLimit: false)
                 }
                 state.collection = .awaitedPrecisely(timer)
                 return (false, false)
             }
+
             state.collection = .returned(session)
             session.services.returnedGrants.withLock { $0.recordReturn(hadShortLimit: hadShortLimit, at: .now) }
             return (true, state.loss == nil && !state.isReleased)
         }
+
         guard isUncollected else { return }
         releaseUncollected()
         guard isHeld else { return }

@@ -10,24 +10,22 @@ struct LossHandler: Sendable {
 
 /// The first step of a loss, which ends the holder's event streams and cancels its bodies.
 struct HolderStop: Sendable {
-    /// The bounds of the time that one stream gets to end. A shorter time would also expire on a busy machine. The
+    /// The least time that one stream gets to end. A shorter time would also expire on a busy machine. The
     /// cancellation could then overtake the `lost` event, which the stream's reader would never receive.
     private static let minimumStreamTime: Duration = .milliseconds(25)
-    private static let maximumStreamTime: Duration = .milliseconds(150)
 
     let reason: LossReason
     let streamKeys: [Int]
     let handlers: [@Sendable (LossReason) -> Void]
 
     /// Ends the streams, and then cancels the bodies. Resuming a stream's reader can block indefinitely at a thread limit,
-    /// so a timer cancels them if one stream takes a quarter of the stop margin.
+    /// so a timer cancels them if one stream takes a quarter of the stop margin (from 25 to 150 ms).
     func perform(on client: ZooKeeperClient, endStream: (Int) -> Void) {
         let cancel: @Sendable () -> Void = { for handler in handlers { handler(reason) } }
         defer { cancel() }
         guard !streamKeys.isEmpty else { return }
-        let timeout = client.sessionTimeout
-        let stopMargin = min(client.configuration.stopMargin ?? timeout / 20, timeout / 4)
-        let limit = min(max(stopMargin / 4, Self.minimumStreamTime), Self.maximumStreamTime)
+
+        let limit = max(client.bodyCancellations.stopMargin / 4, Self.minimumStreamTime)
         for key in streamKeys {
             let timer = TimerThread.leaseDeadlines.schedule(atUptime: .now + limit, cancel)
             endStream(key)
@@ -69,8 +67,10 @@ extension HeldResource {
 
     /// Records a loss and stops the holder, without blocking. A call of ``finishLoss()`` must follow on another thread.
     func stop(because reason: LossReason) {
+        let isNewLoss = recordLoss(reason)
         // The session may recover before that call.
-        if recordLoss(reason) { freezeValidity() }
+        if isNewLoss { freezeValidity() }
+
         // Another thread may have recorded the loss, and be delayed before it stops the holder.
         guard withHoldState({ $0.mustEndStreams }) else { return stopHolder() }
         client.bodyCancellations.deliver { [self] in stopHolder() }
@@ -96,6 +96,8 @@ extension HeldResource {
         if let report { begin(report.reason) }
         stopHolder()
         guard let report else { return nil }
+
+        // Free the handlers, and everything that they capture, outside the mutex.
         let handlers = withHoldState { $0.removeLossHandlers() }
         _ = handlers
         report.hold?.ended(by: report.reason)

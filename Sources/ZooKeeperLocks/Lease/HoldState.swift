@@ -62,7 +62,9 @@ struct HoldState<Event: HoldEvent>: Sendable {
 
     /// Removes a stream, and returns it with the events that it must still receive.
     mutating func removeStream(_ key: Int) -> (stream: Stream, events: [Event])? {
-        streams.removeValue(forKey: key).map { ($0, loss.map { lossCause + [.lost($0)] } ?? []) }
+        guard let stream = streams.removeValue(forKey: key) else { return nil }
+        guard let loss else { return (stream, []) }
+        return (stream, lossCause + [.lost(loss)])
     }
 
     /// Adds a loss handler. If the resource is already lost, the caller must call the handler itself.
@@ -83,7 +85,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     }
 
     mutating func removeReleaseHandler(_ key: Int) -> (@Sendable () -> Void)? {
-        releaseHandlers.firstIndex { $0.key == key }.map { releaseHandlers.remove(at: $0).handler }
+        guard let index = releaseHandlers.firstIndex(where: { $0.key == key }) else { return nil }
+        return releaseHandlers.remove(at: index).handler
     }
 
     /// Stores `event` if it is sticky, and returns the streams to send it to. A loss is their last event.
@@ -100,20 +103,23 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// Records the loss, and returns `false` if the hold has already ended.
     mutating func recordLoss(_ reason: LossReason) -> Bool {
         guard loss == nil, !isReleased else { return false }
-        (loss, pending) = (reason, (true, true))
+        loss = reason
+        pending = (stop: true, report: true)
         return true
     }
 
     /// Returns the step that stops the holder, to the first caller after a loss.
     mutating func takeStop() -> HolderStop? {
-        guard let loss, exchange(&pending.stop, with: false) else { return nil }
+        guard let loss, pending.stop else { return nil }
+        pending.stop = false
         return HolderStop(
             reason: loss, streamKeys: Array(streams.keys), handlers: lossHandlers.entries.compactMap { $0.value.stop })
     }
 
     /// Returns the step that reports the loss, to the first caller after it.
     mutating func takeReport() -> LossReport? {
-        guard let loss, exchange(&pending.report, with: false) else { return nil }
+        guard let loss, pending.report else { return nil }
+        pending.report = false
         return LossReport(
             reason: loss, handlers: lossHandlers.entries.compactMap { $0.value.notify }, hold: hold.take())
     }
@@ -147,12 +153,20 @@ struct HoldState<Event: HoldEvent>: Sendable {
     mutating func release() -> Release? {
         guard !isReleased else { return nil }
         isReleased = true
+
         var release = Release(hasPendingLoss: pending.stop || pending.report)
         if !pending.report { release.hold = hold.take() }
         guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return release }
-        if loss == nil { release.streams = Array(exchange(&streams, with: [:]).values) }
-        (release.timers, release.handlers) = (timers.map(\.id), releaseHandlers.map(\.handler))
-        (timers, releaseHandlers) = ([], [])
+
+        // The steps of a loss finish the streams, after they have delivered its event.
+        if loss == nil {
+            release.streams = Array(streams.values)
+            streams = [:]
+        }
+        release.timers = timers.map(\.id)
+        release.handlers = releaseHandlers.map(\.handler)
+        timers = []
+        releaseHandlers = []
         return release
     }
 

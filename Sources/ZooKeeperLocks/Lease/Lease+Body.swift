@@ -32,8 +32,9 @@ extension HeldResource {
     /// Ensures that only one body runs under the resource, because the end of that body releases it.
     func reserveForBody(at path: NodePath) throws(LockError) {
         let isFirst = withHoldState { state in
-            defer { if state.bodyStage == .notStarted { state.bodyStage = .running } }
-            return state.bodyStage == .notStarted
+            guard state.bodyStage == .notStarted else { return false }
+            state.bodyStage = .running
+            return true
         }
         guard !isFirst else { return }
         throw .session(

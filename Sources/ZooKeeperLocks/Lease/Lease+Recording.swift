@@ -24,6 +24,7 @@ extension Lease {
         let stopWaiting: @Sendable () -> Void = { [self] in
             if currentLoss() != .sessionExpired { outcome.resolve(nil) }
         }
+
         let defersRelease = deferRelease()
         contender.beginRecording()
         Task.detached { [self] in
@@ -42,6 +43,7 @@ extension Lease {
             if defersRelease { allowRelease() }
             outcome.resolve(result)
         }
+
         let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: self)?.observe { outcome.resolve(nil) }
         defer { enclosingLoss?.end() }
         if limit == nil, await outcome.valueUnlessCancelled() == nil { stopWaiting() }
@@ -57,19 +59,21 @@ extension Lease {
         let session = contender.session
         let registration = session?.observe { if case .ended = $0 { writer.cancel() } }
         if case .ended? = registration?.1 { writer.cancel() }
+
         let monitor = Task {
             try await waitUntilOverdue()
             await client.sleep(until: Promise(), in: session)
             if client.isServerResponding { try await Task.sleep(for: Contender.cleanupTimeout) }
             writer.cancel()
         }
+
         let result = await writer.value
         monitor.cancel()
         if let registration { session?.removeObserver(registration.0) }
         return result.mapError { error in
             guard error.isCancellation || error.category == .shuttingDown else { return error }
-            return .lost(
-                path, currentLoss() ?? (client.state == .closed ? .clientClosed : .sessionExpired), token: fencingToken)
+            let reason = currentLoss() ?? (client.state == .closed ? .clientClosed : .sessionExpired)
+            return .lost(path, reason, token: fencingToken)
         }
     }
 }

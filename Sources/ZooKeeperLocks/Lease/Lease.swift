@@ -53,9 +53,10 @@ public final class Lease: Sendable {
 
     /// Balances a successful call of ``deferRelease()``.
     func allowRelease() {
-        guard deferral.removeUser() else { return }
-        if holder.leaveReleaseToWatchdogs() { return }
-        holder.requestRelease()
+        let mustRelease = deferral.removeUser()
+        guard mustRelease else { return }
+        let isPostponed = holder.leaveReleaseToWatchdogs()
+        if !isPostponed { holder.requestRelease() }
     }
 
     /// Whether this lease joined another lease, and therefore ends when that lease does.
@@ -183,14 +184,16 @@ public final class Lease: Sendable {
     /// released only when that call has ended. Inside a body that has lost its lease, this method does not wait for the
     /// server.
     public func release() async {
-        if end() { await holder.release() }
+        let mustRelease = end()
+        if mustRelease { await holder.release() }
     }
 
     /// Releases the lock at the end of a body. Unlike ``release()``, this keeps it while a watchdog's closure runs.
     func release(after _: BodyEnd) async {
-        guard end() else { return }
-        if holder.leaveReleaseToWatchdogs() { return }
-        await holder.release()
+        let mustRelease = end()
+        guard mustRelease else { return }
+        let isPostponed = holder.leaveReleaseToWatchdogs()
+        if !isPostponed { await holder.release() }
     }
 
     /// Ends this lease, and returns whether the caller must release the lock.

@@ -13,7 +13,9 @@ struct ReleaseDeferral: ~Copyable, Sendable {
 
     /// Records a request to release the lock. Returns whether the caller must release it now.
     func requestRelease() -> Bool {
-        state.bitwiseOr(Self.requested, ordering: .acquiringAndReleasing).oldValue < Self.user
+        let previous = state.bitwiseOr(Self.requested, ordering: .acquiringAndReleasing).oldValue
+        let hasUsers = previous >= Self.user
+        return !hasUsers
     }
 
     /// Adds a user, unless a release has been requested. Returns whether it did.
@@ -30,6 +32,7 @@ struct ReleaseDeferral: ~Copyable, Sendable {
 
     /// Removes a user. Returns whether the caller must now release the lock.
     func removeUser() -> Bool {
-        state.subtract(Self.user, ordering: .acquiringAndReleasing).newValue == Self.requested
+        let remaining = state.subtract(Self.user, ordering: .acquiringAndReleasing).newValue
+        return remaining == Self.requested
     }
 }

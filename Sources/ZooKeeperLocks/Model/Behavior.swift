@@ -26,7 +26,7 @@ struct Behavior {
             let detail = "timeout must be greater than zero, but is \(timeout)"
             throw .session(ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: detail))
         }
-        let waitsOnlyForFailover = timeout == .zero || timeout == nil && !client.isServerResponding
+        let waitsOnlyForFailover = timeout == .zero || (timeout == nil && !client.isServerResponding)
         return waitsOnlyForFailover ? responseLimit : timeout ?? client.configuration.requestTimeout
     }
 
@@ -128,7 +128,7 @@ struct Behavior {
         guard !isV1 else { return error }
         // Database drivers and HTTP clients report a cancellation with errors of their own.
         let isStopped = wasCancelled && (Task.isCancelled || client.isShuttingDown || ServiceShutdown.hasBegun)
-        guard loss != nil || isStopped && (error as? LockError)?.category != .lost else { return untyped(error) }
+        guard loss != nil || (isStopped && (error as? LockError)?.category != .lost) else { return untyped(error) }
         if !error.isCancellation, error as? LockError != loss || loss == nil {
             client.reportLimited(
                 .notice,

@@ -70,7 +70,8 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
     func added(to data: [UInt8], of naming: QueueEntry.Naming) -> [UInt8]? {
         // A Curator contender has empty data if and only if it was made revocable. Contenders from kazoo and
         // go-zookeeper can also have empty data, but they never read it.
-        if data == Self.curatorRevokeMarker || data.isEmpty && naming == .curator { return Self.curatorRevokeMarker }
+        let isRevocableCuratorLock = data.isEmpty && naming == .curator
+        if isRevocableCuratorLock || data == Self.curatorRevokeMarker { return Self.curatorRevokeMarker }
         guard Owner(data) != nil, var record = try? JSONDecoder().decode([String: JSONValue].self, from: Data(data))
         else { return nil }
         record["revocation"] = .object(

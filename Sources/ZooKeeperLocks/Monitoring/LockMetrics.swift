@@ -19,7 +19,8 @@ final class LockMetrics: Sendable {
 
     fileprivate init(_ recipe: RecipeKind, name: String, _ totals: LockTotals, factory: any MetricsFactory) {
         series = LockSeries(recipe, name: name, factory: factory)
-        (self.totals, isPartOfTotals) = (totals, !recipe.isLongRunning)
+        self.totals = totals
+        isPartOfTotals = !recipe.isLongRunning
     }
     #endif
 
@@ -63,7 +64,10 @@ final class MetricsRegistry: Sendable {
     private let totals: LockTotals
     private let state = Locked(State())
 
-    fileprivate init(_ backend: MetricsBackend) { (factory, totals) = (backend.factory, LockTotals(backend)) }
+    fileprivate init(_ backend: MetricsBackend) {
+        factory = backend.factory
+        totals = LockTotals(backend)
+    }
 
     fileprivate func metrics(of recipe: RecipeKind, named name: String, logger: Logger) -> LockMetrics {
         state.withLock { state in

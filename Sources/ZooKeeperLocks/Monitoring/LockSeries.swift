@@ -43,16 +43,27 @@ final class LockSeries: Sendable {
         switch recipe {
         case .election:
             calls = [.acquired: counter("terms")]
-            (held, contended, waits, holds, longestHold) = (nil, nil, nil, nil, nil)
+            held = nil
+            contended = nil
+            waits = nil
+            holds = nil
+            longestHold = nil
         case .job:
             longestHold = OldestAge(meter("running_for"))
-            (held, calls, contended, waits, holds) = (nil, [:], nil, nil, nil)
+            held = nil
+            calls = [:]
+            contended = nil
+            waits = nil
+            holds = nil
         default:
             calls = ObservedWait.Outcome.allCases.reduce(into: [:]) {
                 $0[$1] = counter("calls", ("outcome", $1.rawValue))
             }
-            (held, contended) = (MetricsBackend.Gauge(meter("held")), counter("contended"))
-            (waits, holds, longestHold) = (timer("wait"), timer("hold"), OldestAge(meter("longest_hold")))
+            held = MetricsBackend.Gauge(meter("held"))
+            contended = counter("contended")
+            waits = timer("wait")
+            holds = timer("hold")
+            longestHold = OldestAge(meter("longest_hold"))
         }
     }
 }

@@ -69,7 +69,7 @@ final class LockSpan: Sendable {
     /// Ends the span of a wait that did not acquire the lock.
     func end(_ outcome: ObservedWait.Outcome, _ error: LockError) {
         span.attributes["zookeeper.lock.outcome"] = outcome.rawValue
-        let isExpected = outcome == .cancelled || error.isReportedAsNil && Self.expectsTimeout
+        let isExpected = outcome == .cancelled || (error.isReportedAsNil && Self.expectsTimeout)
         end(isExpected ? nil : error)
     }
 

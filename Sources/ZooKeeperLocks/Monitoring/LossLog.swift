@@ -42,7 +42,8 @@ final class LossLog: Sendable {
 
     /// The holder has not been stopped yet, so this method must not call the logger's handler or metadata provider.
     func report(_ loss: LostHold) {
-        let (group, now) = (LossLogLimiter.Group(recipe: loss.recipe, name: loss.name), Uptime.now)
+        let group = LossLogLimiter.Group(recipe: loss.recipe, name: loss.name)
+        let now = Uptime.now
         let verdict = limiter.withLock { $0.record(LossCause(loss.reason), in: group, at: now) }
         if verdict == .count(isFirst: true) {
             TimerThread.shared.schedule(at: .now + Self.summaryDelay) { self.logSummary() }

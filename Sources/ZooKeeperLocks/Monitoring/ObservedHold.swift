@@ -26,7 +26,8 @@ final class ObservedHold: Sendable {
     /// - Parameter loss: Why the hold was lost, or `nil` if it was released.
     func ended(by loss: LossReason?) {
         #if MetricsSupport
-        let (series, nanoseconds) = (metrics.series, (Uptime.now - start).nanoseconds)
+        let series = metrics.series
+        let nanoseconds = (Uptime.now - start).nanoseconds
         if let key { series.longestHold?.remove(key) }
         series.held?.decrement()
         series.holds?.recordNanoseconds(nanoseconds)

@@ -83,7 +83,8 @@ final class ObservedWait: Sendable {
     private func record(_ outcome: Outcome?, isHandover: Bool) {
         #if MetricsSupport
         guard let (metrics, start, key) = observed else { return }
-        let (series, nanoseconds) = (metrics.series, (Uptime.now - start).nanoseconds)
+        let series = metrics.series
+        let nanoseconds = (Uptime.now - start).nanoseconds
         series.waiting.decrement()
         if let key { series.longestWait?.remove(key) }
         if metrics.isPartOfTotals { metrics.totals.waiting.decrement() }

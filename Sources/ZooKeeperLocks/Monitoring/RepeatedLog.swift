@@ -26,7 +26,9 @@ extension ZooKeeperClient {
 
     private func limit(_ level: Logger.Level, _ message: StaticString) -> (level: Logger.Level, message: Logger.Message)
     {
-        let (text, now, limit) = (message.description, Uptime.now, LossLogLimiter.limitPerGroup)
+        let text = message.description
+        let now = Uptime.now
+        let limit = LossLogLimiter.limitPerGroup
         let count = attachments.value(of: RepeatedLog.self) { RepeatedLog() }.windows.withLock { windows in
             var window =
                 windows[text].flatMap { now < $0.end ? $0 : nil } ?? (end: now + LossLogLimiter.window, count: 0)

@@ -30,7 +30,8 @@ struct LazyHeap<Element: Comparable & Sendable>: Sendable {
             while case var child = 2 * index + 1, child < heap.count {
                 if child + 1 < heap.count, heap[child + 1] < heap[child] { child += 1 }
                 guard heap[child] < last else { break }
-                (heap[index], index) = (heap[child], child)
+                heap[index] = heap[child]
+                index = child
             }
             if !heap.isEmpty { heap[index] = last }
         }

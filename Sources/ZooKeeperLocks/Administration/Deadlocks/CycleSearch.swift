@@ -12,7 +12,8 @@ struct CycleSearch {
         var known: Int
         // A break can turn a dead end into a path to another cycle.
         repeat {
-            (known, deadEnds) = (deadlocks.count, [])
+            known = deadlocks.count
+            deadEnds = []
             for start in graph.vertexIndices { breakCycles(reachableFrom: start) }
         } while deadlocks.count > known && !deadEnds.isEmpty
     }

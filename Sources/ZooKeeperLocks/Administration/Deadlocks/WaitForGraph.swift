@@ -20,8 +20,10 @@ struct WaitForGraph {
         var stuckNested = 0
         /// The contenders that this one lists in its record.
         var enclosing: [Int] = []
-        /// The positions in `places` and `nested` before which nothing is blocked or stuck.
-        var (placeCursor, nestedCursor) = (0, 0)
+        /// The position in `places` before which nothing is blocked.
+        var placeCursor = 0
+        /// The position in `nested` before which nothing is stuck.
+        var nestedCursor = 0
         var hasLeft = false
     }
 
@@ -112,7 +114,8 @@ struct WaitForGraph {
         }
         for (identity, index) in indices {
             guard let nested = listers[identity.uuid] else { continue }
-            (vertices[index].nested, vertices[index].stuckNested) = (nested, nested.count)
+            vertices[index].nested = nested
+            vertices[index].stuckNested = nested.count
             for waiter in nested { vertices[waiter].enclosing.append(index) }
         }
         for queue in queues.indices { advance(queue) }

@@ -78,7 +78,8 @@ enum LockSearch {
     ) async -> Result<LockSearchResult, ZooKeeperError> {
         var found = LockSearchResult()
         var pending = [root]
-        var (running, done) = (0, 0)
+        var running = 0
+        var done = 0
         var roundStart = ContinuousClock.now
         while true {
             while running < maximumConcurrentReads, let path = pending.popLast() {

@@ -15,7 +15,8 @@ package struct StoredClaims: Sendable {
 
     /// Lists the items, with the held ones first.
     package init(at paths: Set<NodePath>, client: ZooKeeperClient) async throws(ZooKeeperError) {
-        var (held, unfinished): ([Item], [Item]) = ([], [])
+        var held: [Item] = []
+        var unfinished: [Item] = []
         for path in paths.sorted(by: { $0.string < $1.string }) {
             for form in ItemName.Form.allCases {
                 let claims = Set(try await Self.children(form.claims(path), client))
@@ -25,7 +26,8 @@ package struct StoredClaims: Sendable {
                 }
             }
         }
-        (self.client, items) = (client, held + unfinished)
+        self.client = client
+        items = held + unfinished
     }
 
     /// Selects one item.

@@ -20,7 +20,9 @@ package struct StoredResult: Sendable {
 
     fileprivate init?(_ data: [UInt8], _ stat: Stat, at path: NodePath) {
         guard let record = RunOnceRecord(data) else { return nil }
-        (self.path, owner, time) = (path, record.owner, stat.mtime)
+        self.path = path
+        owner = record.owner
+        time = stat.mtime
         state =
             switch record.kind {
             case .value(let bytes): .value(bytes)

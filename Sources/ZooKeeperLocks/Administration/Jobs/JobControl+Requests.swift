@@ -52,7 +52,8 @@ extension JobControl {
     package func run(for scheduledTime: Date?, by user: String?, startTimeout: Duration, until isDone: (JobRun) -> Bool)
         async throws(ZooKeeperError) -> JobRun?
     {
-        let (scheduled, owner) = (scheduledTime?.milliseconds, try owner(user, operation: "run"))
+        let scheduled = scheduledTime?.milliseconds
+        let owner = try owner(user, operation: "run")
         guard Nesting(of: client).heldByCurrentTask.leases(on: path).isEmpty else {
             throw error(.invalidArgument, "run", "the job's own body would wait for itself; use requestRun instead")
         }
@@ -165,7 +166,7 @@ extension JobState {
     /// Returns whether an instance has started or rejected the request. One that has left the history is assumed to match.
     fileprivate func hasTaken(_ number: Int64, for scheduled: Int64?) -> Bool {
         let known = attempts.map(\.request) + [control.value?.rejection?.request]
-        return control.value?.takenRequests ?? 0 >= number
-            && known.allSatisfy { $0?.number != number || $0.matches(number, scheduled) }
+        let latestTaken = control.value?.takenRequests ?? 0
+        return latestTaken >= number && known.allSatisfy { $0?.number != number || $0.matches(number, scheduled) }
     }
 }

@@ -22,14 +22,16 @@ extension JobControl {
         try check(reason, named: "reason", limit: 1024, operation: "stop")
         let stop = JobRecord.Stop(owner: try owner(user, operation: "stop"), reason: reason)
         guard let attempt = try await submit(stop) else { return nil }
-        let (holder, deadline) = (try path.appending(attempt.holder), ContinuousClock.now + timeout.bounded)
+        let holder = try path.appending(attempt.holder)
+        let deadline = ContinuousClock.now + timeout.bounded
         var run = JobRun(attempt, isHeld: true)
         while run.outcome == .running, ContinuousClock.now < deadline {
             var change: Watch?
             try await repeating("stop") { () async throws(ZooKeeperError) in
                 let (stat, watch) = try await client.existsAndWatch(holder)
                 let latest = try await store.readState().attempts.last { $0.holder == attempt.holder }
-                (run, change) = (JobRun(latest ?? attempt, isHeld: stat != nil), watch)
+                run = JobRun(latest ?? attempt, isHeld: stat != nil)
+                change = watch
                 return true
             }
             if run.outcome == .running, let change { await Self.wait(forAnyOf: [change], until: deadline) }
@@ -64,7 +66,8 @@ extension JobControl {
             }
             let changed = attempt.stopped(attempt.stop ?? stop)
             stopped = changed
-            var (new, transaction) = (state, Transaction())
+            var new = state
+            var transaction = Transaction()
             new.update(changed)
             store.add(&new.history, replacing: state.history, to: &transaction)
             store.add(&new.record, replacing: state.record, to: &transaction)

@@ -44,7 +44,9 @@ public struct JobControl: Sendable {
         try check(reason, named: "reason", limit: 1024, operation: "pause")
         let pause = JobControlRecord.Pause(owner: try owner(user, operation: "pause"), reason: reason)
         let now = clock.now.milliseconds
-        var (attempts, blocker, failure): (Int, Task<Void, any Error>?, ZooKeeperError?) = (0, nil, nil)
+        var attempts: Int = 0
+        var blocker: Task<Void, any Error>? = nil
+        var failure: ZooKeeperError? = nil
         do throws(ZooKeeperError) {
             try await change("pause", isSuperseded: JobControlRecord.hasChangedPause) { control, _ in
                 attempts += 1

@@ -19,7 +19,10 @@ public struct JobStatus: Hashable, Sendable {
         /// When the job was paused, according to the owner's clock.
         public var time: Date { Date(milliseconds: owner.entered) }
 
-        init(_ pause: JobControlRecord.Pause) { (owner, reason) = (pause.owner, pause.reason) }
+        init(_ pause: JobControlRecord.Pause) {
+            owner = pause.owner
+            reason = pause.reason
+        }
     }
 
     /// A request for a run that no instance has started yet.

@@ -23,10 +23,14 @@ package struct SemaphoreTree: Sendable {
     private let root: NodePath
     private let client: ZooKeeperClient
 
-    package init(_ root: NodePath, client: ZooKeeperClient) { (self.root, self.client) = (root, client) }
+    package init(_ root: NodePath, client: ZooKeeperClient) {
+        self.root = root
+        self.client = client
+    }
 
     package func search() async throws(ZooKeeperError) -> Contents {
-        var (znodes, contents) = ([VisitedZnode](), Contents())
+        var znodes = [VisitedZnode]()
+        var contents = Contents()
         let shortest = ParentData.semaphore(1).count
         let search = try await client.searchLocks(under: root) {
             if (shortest...2 * shortest).contains(Int($0.stat.dataLength)) { znodes.append($0) }

@@ -131,7 +131,8 @@ extension Contender: LeaseHolder {
     func beginRecording() { state.withLock { $0.recording = .active } }
 
     func endRecording() {
-        if state.withLock({ exchange(&$0.recording, with: .idle) }) == .delayingRelease { requestRelease() }
+        let previous = state.withLock { exchange(&$0.recording, with: .idle) }
+        if previous == .delayingRelease { requestRelease() }
     }
 
     func forceRelease(after limit: Duration) {
@@ -140,7 +141,10 @@ extension Contender: LeaseHolder {
             if state.recording == .active { state.recording = .delayingRelease }
             return state.recording != .idle
         }
-        guard !isRecording, !driver.isEnded, requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
+        guard !isRecording, !driver.isEnded else { return }
+
+        let isFirstRelease = requestRelease()
+        guard isFirstRelease, withHoldState(\.bodyStage) != .ended else { return }
         client.reportLimited(
             .error, "a holder exceeded maximumHold and did not stop; forcibly releasing the lock", context: logContext,
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.limit": "\(limit)"])
@@ -171,7 +175,8 @@ extension Contender: LeaseHolder {
         // Mark the lease as released first, because deleting the znode can take longer than the lease lasts.
         guard markReleased() else { return false }
         if let loss = state.withLock({ $0.holdState.loss }) {
-            if case let end = Uptime(validUntil), end <= .now { state.withLock { $0.expiredAt = end } }
+            let end = Uptime(validUntil)
+            if end <= .now { state.withLock { $0.expiredAt = end } }
             // The holder is stopped before the machine is notified, and a lost lock must not be handed over.
             driver.endLease(loss)
         }

@@ -37,7 +37,10 @@ final class Contender: Sendable {
 
         init(reason: QueueMachine.ExitReason, ahead: QueueView.Ahead?, path: NodePath, admissionDelay: AdmissionDelay?)
         {
-            (self.reason, self.ahead, self.path, self.admissionDelay) = (reason, ahead, path, admissionDelay)
+            self.reason = reason
+            self.ahead = ahead
+            self.path = path
+            self.admissionDelay = admissionDelay
         }
     }
 
@@ -85,7 +88,9 @@ final class Contender: Sendable {
     let state = Locked(State())
 
     init(_ ticket: LockTicket, driver: any ContenderDriver, onReport: (@Sendable (Report) -> Void)? = nil) {
-        (self.ticket, lockQueue, self.driver) = (ticket, ticket.lockQueue, driver)
+        self.ticket = ticket
+        lockQueue = ticket.lockQueue
+        self.driver = driver
         self.onReport = onReport
         driver.attach(self)
     }
@@ -182,7 +187,8 @@ final class Contender: Sendable {
     func completeDowngrade(_ result: Result<QueueMachine.OwnNode, RequestFailure>) {
         let promise = state.withLock { state in
             if case .success(let own) = result, var grant = state.grant {
-                (grant.own, grant.claim) = (own, .read)
+                grant.own = own
+                grant.claim = .read
                 state.grant = grant
             }
             defer { state.downgrade = nil }

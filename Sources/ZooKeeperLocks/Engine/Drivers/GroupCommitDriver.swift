@@ -59,7 +59,8 @@ final class GroupCommitDriver: Sendable {
     }
 
     private func send(_ group: [Member], in session: Session) {
-        var (live, ended) = (group, [Member]())
+        var live = group
+        var ended = [Member]()
         live.removeAll { member in
             guard member.context.hasEnded else { return false }
             ended.append(member)
@@ -76,7 +77,8 @@ final class GroupCommitDriver: Sendable {
     }
 
     private func sendTransaction(_ group: [Member], in session: Session) {
-        let (writes, deadline) = (group.map(\.write), ContinuousClock.now + group[0].context.timeout)
+        let writes = group.map(\.write)
+        let deadline = ContinuousClock.now + group[0].context.timeout
         session.submit(QueueWrite.transaction(writes), deadline: deadline, owner: GroupOwner(group)) { [self] result in
             let (resolution, next) = machine.withLock { $0.completeTransaction(writes, result) }
             if case .resendSeparately = resolution {

@@ -14,9 +14,9 @@ final class LockQueue: Sendable {
         let parentData: [UInt8]
 
         init(_ configuration: QueueConfiguration, _ policy: QueuePolicy, parentData: [UInt8]?) {
-            (self.configuration, self.policy, self.parentData) = (
-                configuration, policy, parentData ?? policy.parentData
-            )
+            self.configuration = configuration
+            self.policy = policy
+            self.parentData = parentData ?? policy.parentData
         }
     }
 
@@ -47,7 +47,9 @@ final class LockQueue: Sendable {
                 .invalidArgument, operation: operation, path: path,
                 detail: "a \(operation) requires strict fairness: only an exclusive lock supports perProcess")
         }
-        (self.path, pathHash, parentHash) = (path, path.hashValue, nil)
+        self.path = path
+        pathHash = path.hashValue
+        parentHash = nil
         self.client = client
         settings = Settings(configuration, policy, parentData: parentData)
         metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
@@ -60,14 +62,21 @@ final class LockQueue: Sendable {
 
     /// Creates the queue of one key from that of its keyed lock, whose settings have been validated for every key.
     init(_ other: LockQueue, keyPath: NodePath) {
-        (path, pathHash, parentHash) = (keyPath, keyPath.hashValue, other.pathHash)
-        (client, settings) = (other.client, other.settings)
+        path = keyPath
+        pathHash = keyPath.hashValue
+        parentHash = other.pathHash
+        client = other.client
+        settings = other.settings
         metrics = LockMetrics.of(other.configuration.recipe, named: other.configuration.metricsName, at: path, client)
     }
 
     private init(_ other: LockQueue, _ settings: Settings) {
-        (path, pathHash, parentHash) = (other.path, other.pathHash, other.parentHash)
-        (client, metrics, self.settings) = (other.client, other.metrics, settings)
+        path = other.path
+        pathHash = other.pathHash
+        parentHash = other.parentHash
+        client = other.client
+        metrics = other.metrics
+        self.settings = settings
     }
 
     /// Returns the plan of a call whose first step is a wait in this queue, unless it joins an enclosing scope.

@@ -22,7 +22,8 @@ extension MachineDriver {
                 core.inbox.append((event, entry))
                 return false
             }
-            (core.isBusy, currentEntry) = (true, core.entry)
+            core.isBusy = true
+            currentEntry = core.entry
             change = handle(event, entry, &core, into: &actions)
             return true
         }
@@ -62,7 +63,8 @@ extension MachineDriver {
         actions = core.machine.handle(event, leaseIsValid: isValid)
         guard core.entry != nil else { return .unchanged }
         let subscriptions = core.machine.subscriptions
-        return subscriptions == core.subscriptions ? .unchanged : subscriptions == Subscriptions() ? .cleared : .updated
+        if subscriptions == core.subscriptions { return .unchanged }
+        return subscriptions == Subscriptions() ? .cleared : .updated
     }
 
     /// Performs the actions, and leaves the array empty.

@@ -32,7 +32,10 @@ extension MachineDriver {
     private func holderLimit(_ entry: Entry) -> Duration { entry.session.timeout * 3 }
 
     private func renew(_ queue: Int, czxid: Int64?, for waiter: PathRenewalDriver.Waiter?, _ entry: Entry) {
-        let (path, policy, acl, limit) = (path(ofQueue: queue), lockQueue.policy, configuration.acl, holderLimit(entry))
+        let path = path(ofQueue: queue)
+        let policy = lockQueue.policy
+        let acl = configuration.acl
+        let limit = holderLimit(entry)
         entry.services.renewals.renew(path, in: entry.session, for: waiter) {
             let record = Owner.current(label: "renewing the path").data
             return PathRenewal(

@@ -7,10 +7,14 @@ extension MachineDriver {
         let entry = SessionEntry(self, session)
         let (previous, previousObserver) = withCore { core in
             defer {
-                (core.entry, core.observer, core.bufferedEvents) = (entry, nil, [])
+                core.entry = entry
+                core.observer = nil
+                core.bufferedEvents = []
             }
             if core.entry != nil {
-                (core.watches, core.listWatches, core.deferredWork) = (InlineBag(), [:], InlineBag())
+                core.watches = InlineBag()
+                core.listWatches = [:]
+                core.deferredWork = InlineBag()
             }
             return (core.entry, core.observer)
         }
@@ -95,9 +99,9 @@ extension MachineDriver {
     func end() {
         leaveKeys()
         ticket.end()
-        var (watches, listWatches, deferredWork) = (
-            InlineBag<WatchID>(), [Int: WatchID](), InlineBag<DeferredWork.ID>()
-        )
+        var watches = InlineBag<WatchID>()
+        var listWatches = [Int: WatchID]()
+        var deferredWork = InlineBag<DeferredWork.ID>()
         let (contender, entry, observer) = withCore { core in
             swap(&watches, &core.watches)
             swap(&listWatches, &core.listWatches)

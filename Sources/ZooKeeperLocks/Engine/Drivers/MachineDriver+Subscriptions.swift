@@ -15,7 +15,8 @@ extension MachineDriver {
     /// because this thread is the only one that runs it.
     func syncSubscriptions(of entry: Entry?) {
         guard let entry else { return }
-        var (new, old) = (Subscriptions(), Subscriptions())
+        var new = Subscriptions()
+        var old = Subscriptions()
         let holder = withCore { core in
             new = core.machine.subscriptions
             swap(&old, &core.subscriptions)

@@ -114,7 +114,8 @@ extension MachineDriver {
     private func reserveWatch(
         on name: String, in queue: Int, isOwn: Bool, _ entry: Entry
     ) throws(RequestFailure) -> (id: WatchID, progress: Session.WatchProgress) {
-        let (path, handler) = (path(ofQueue: queue), watchHandler(in: queue, entry))
+        let path = path(ofQueue: queue)
+        let handler = watchHandler(in: queue, entry)
         if isOwn {
             let watch = try entry.session.reserveWatch(
                 on: path, child: name, by: .get, isOptional: defersWatch(on: name), handler: handler)

@@ -41,7 +41,9 @@ extension MultiLockDriver {
                 lockQueue.policy
             ).map { (path: paths[node.queue], last: $0) }
         }
-        let (session, fastPaths, deadline) = (entry.session, entry.services.fastPaths, deadline)
+        let session = entry.session
+        let fastPaths = entry.services.fastPaths
+        let deadline = deadline
         for (path, last) in emptied { fastPaths.recordDeleteSent(sequence: last, in: path) }
         session.submit(MultiLockMachine.deletion(of: nodes, recording: recording, in: paths), deadline: deadline) {
             if case .success = $0 {
@@ -146,7 +148,8 @@ extension MultiLockDriver {
         _ path: NodePath, _ data: [UInt8], queue: Int? = nil, _ entry: Entry,
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
-        let (session, deadline) = (entry.session, deadline)
+        let session = entry.session
+        let deadline = deadline
         let onCreate: @Sendable () -> Void = { if let queue { entry.driver.expectNewPath(ofQueue: queue) } }
         session.ensureExists(
             path, data: data, acl: configuration.acl,

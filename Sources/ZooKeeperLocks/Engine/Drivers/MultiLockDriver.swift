@@ -17,7 +17,10 @@ final class MultiLockDriver: MachineDriver {
     private let core: Locked<DriverCore<MultiLockDriver>>
 
     init(_ ticket: LockTicket, _ queues: LockTicket.Queues) {
-        (self.ticket, lockQueue, paths, stripes) = (ticket, ticket.lockQueue, queues.paths, queues.stripes)
+        self.ticket = ticket
+        lockQueue = ticket.lockQueue
+        paths = queues.paths
+        stripes = queues.stripes
         let machine = MultiLockMachine(
             count: paths.count, onlyIfAvailable: ticket.plan.onlyIfAvailable, policy: lockQueue.policy,
             layout: stripes?.layout)

@@ -63,7 +63,8 @@ extension Owner {
 
     /// Adds ``holding`` to an encoded record, so that a nested acquire can avoid `JSONEncoder` too.
     private static func add(_ nodes: [NodePath], to record: inout [UInt8]) {
-        let (quote, backslash) = (UInt8(ascii: "\""), UInt8(ascii: "\\"))
+        let quote = UInt8(ascii: "\"")
+        let backslash = UInt8(ascii: "\\")
         // Replace the closing brace.
         guard record.popLast() != nil else { return }
         record += #","holding":["#.utf8
@@ -94,7 +95,8 @@ private struct ByteWriter {
 
     mutating func append(digitsOf number: UInt64) {
         withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 20) { digits in
-            var (start, rest) = (digits.count, number)
+            var start = digits.count
+            var rest = number
             repeat {
                 start -= 1
                 digits.initializeElement(at: start, to: UInt8(ascii: "0") + UInt8(rest % 10))

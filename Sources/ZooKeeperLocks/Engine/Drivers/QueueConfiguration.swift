@@ -68,7 +68,7 @@ struct QueueConfiguration: Sendable {
                 "metricsName must have between 1 and \(MetricsName.maximumLength) characters, and only ASCII letters, "
                     + "digits, '_', '-', '.' and '/'")
         }
-        guard payload?.count ?? 0 <= Owner.maximumPayloadLength else {
+        guard (payload?.count ?? 0) <= Owner.maximumPayloadLength else {
             throw ZooKeeperError(
                 .dataTooLarge, operation: operation, path: path,
                 detail: "the payload exceeds the limit of \(Owner.maximumPayloadLength) bytes")

@@ -46,7 +46,8 @@ extension QueueDriver {
         let record = Owner.record(
             label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: takesTurns,
             holding: ticket.plan.nested?.holding)
-        let (keepsRecord, expectsKeyPath) = (QueueAccess.keepsRecord(lockQueue.policy), joinKeys(entry))
+        let keepsRecord = QueueAccess.keepsRecord(lockQueue.policy)
+        let expectsKeyPath = joinKeys(entry)
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }
             core.usedExtraSequenceNumber = false
@@ -92,7 +93,8 @@ extension QueueDriver {
     }
 
     private func delete(_ name: String, recordingAt version: Int32?, _ entry: Entry) {
-        let (session, isAwaited) = (entry.session, configuration.awaitsRelease && !takesTurns)
+        let session = entry.session
+        let isAwaited = configuration.awaitsRelease && !takesTurns
         var handoffs: [@Sendable () -> Void] = []
         let exit = withCore { core in
             swap(&handoffs, &core.handoffs)

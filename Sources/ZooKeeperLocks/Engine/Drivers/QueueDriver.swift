@@ -28,7 +28,9 @@ final class QueueDriver: MachineDriver {
     private let core: Locked<DriverCore<QueueDriver>>
 
     init(_ ticket: LockTicket, takesTurns: Bool = false) {
-        (self.ticket, lockQueue, self.takesTurns) = (ticket, ticket.lockQueue, takesTurns)
+        self.ticket = ticket
+        lockQueue = ticket.lockQueue
+        self.takesTurns = takesTurns
         var machine = QueueMachine(
             onlyIfAvailable: ticket.plan.onlyIfAvailable, policy: lockQueue.policy, injectedBugs: ticket.injectedBugs)
         machine.reportsUncontendedPosition = ticket.onPosition != nil

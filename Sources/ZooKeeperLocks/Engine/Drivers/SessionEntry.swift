@@ -10,7 +10,9 @@ final class SessionEntry<Driver: MachineDriver>: RequestOwner {
     let services: SessionServices
 
     init(_ driver: Driver, _ session: Session) {
-        (self.driver, self.session, services) = (driver, session, session.services)
+        self.driver = driver
+        self.session = session
+        services = session.services
     }
 
     var hasEnded: Bool { driver.hasExitReason }

@@ -15,8 +15,12 @@ struct Timeout {
     /// Returns the error for a call that was prepared to wait for other contenders.
     func error(of client: ZooKeeperClient) -> LockError {
         let isResponding = !client.hasOutage(during: limit)
-        var (ahead, isBusy) = (ahead, wasBlocked && ahead != nil)
-        if case .contenders(let count) = delay, isResponding, !isBusy { (ahead, isBusy) = (ahead ?? count, true) }
+        var ahead = ahead
+        var isBusy = wasBlocked && ahead != nil
+        if case .contenders(let count) = delay, isResponding, !isBusy {
+            ahead = ahead ?? count
+            isBusy = true
+        }
         if case .noRoom(let failure) = delay, ahead == nil {
             var error = ZooKeeperError.timeout(
                 causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail)
@@ -24,7 +28,7 @@ struct Timeout {
             return client.behavior.error(forTimeout: error)
         }
         // With no contender ahead, the wait was for a quorum write.
-        if ahead ?? 0 == 0, let obstacle = client.timeoutError(operation: "acquire", path: path) {
+        if (ahead ?? 0) == 0, let obstacle = client.timeoutError(operation: "acquire", path: path) {
             return client.behavior.error(forTimeout: obstacle)
         }
         var timedOut: LockError { .timedOut(path, ahead: ahead, holder: holder) }
@@ -66,7 +70,10 @@ struct Timeout {
     {
         if let obstacle = client.timeoutError(operation: operation, path: path) { return obstacle }
         var error = last?.error(operation: operation, path: path) ?? silenceError(operation, of: client)
-        if hasBacklog(in: client) { (error.diagnosis, error.detail) = (.backlog, Self.backlogDetail) }
+        if hasBacklog(in: client) {
+            error.diagnosis = .backlog
+            error.detail = Self.backlogDetail
+        }
         return error
     }
 
@@ -76,12 +83,17 @@ struct Timeout {
 
     private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
         let isBacklog = isResponding && hasBacklog(in: client)
-        var error = ZooKeeperError(
-            .requestTimedOut, operation: "acquire", path: path,
-            detail: isBacklog
-                ? Self.backlogDetail
-                : explains ? client.explaining(Self.noResponse) + Self.outageRemedy : Self.silenceDetail)
-        (error.causeOfTimeout, error.diagnosis) = (.requestTimedOut, isBacklog ? .backlog : nil)
+        let detail: String =
+            if isBacklog {
+                Self.backlogDetail
+            } else if explains {
+                client.explaining(Self.noResponse) + Self.outageRemedy
+            } else {
+                Self.silenceDetail
+            }
+        var error = ZooKeeperError(.requestTimedOut, operation: "acquire", path: path, detail: detail)
+        error.causeOfTimeout = .requestTimedOut
+        error.diagnosis = isBacklog ? .backlog : nil
         return consume error
     }
 

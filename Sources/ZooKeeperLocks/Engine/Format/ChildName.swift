@@ -22,7 +22,7 @@ package enum ChildName {
 
     /// Returns whether the child's creator deletes it again soon.
     static func isTemporary(_ name: String) -> Bool {
-        name.hasPrefix(pinPrefix) && name.utf8.count == pinPrefix.count + 36
-            || name.hasPrefix(doctorPrefix) && Int(name.dropFirst(doctorPrefix.count)) != nil
+        if name.hasPrefix(pinPrefix), name.utf8.count == pinPrefix.count + 36 { return true }
+        return name.hasPrefix(doctorPrefix) && Int(name.dropFirst(doctorPrefix.count)) != nil
     }
 }

@@ -102,7 +102,8 @@ struct ContenderName: Hashable, Sendable {
     /// Returns the value of the digits that begin at `start`, and the index at which they end. The value is meaningless
     /// if there are more than 18 digits.
     private static func magnitude(from start: Int, _ text: Text) -> (value: Int, end: Int) {
-        var (value, end) = (0, start)
+        var value = 0
+        var end = start
         while end < text.count, text[end].isDigit {
             value = 10 &* value &+ Int(text[end] &- UInt8(ascii: "0"))
             end += 1

@@ -29,7 +29,8 @@ enum KeyName {
 
     /// Returns the key that has this name, or `nil` if there is none.
     static func key(for name: String) -> String? {
-        var (rest, bytes) = (Array(name.utf8)[...], [UInt8]())
+        var rest = Array(name.utf8)[...]
+        var bytes = [UInt8]()
         while let byte = rest.popFirst() {
             guard byte == UInt8(ascii: "%") else {
                 bytes.append(byte)

@@ -31,7 +31,8 @@ enum ParentData: Hashable, Sendable {
     /// Returns `data` without the last head, whose sequence number would be misleading in a new path.
     static func removingLastHead(from data: [UInt8]) -> [UInt8] {
         guard case .ours(let lastHead?, _) = ParentData(data) else { return data }
-        let (line, newline) = (head + lastHead.string.utf8, UInt8(ascii: "\n"))
+        let line = head + lastHead.string.utf8
+        let newline = UInt8(ascii: "\n")
         let lines = data.split(separator: newline, omittingEmptySubsequences: false)
         return Array(lines.filter { !$0.elementsEqual(line) }.joined(separator: [newline]))
     }

@@ -11,9 +11,10 @@ enum RandomUUID {
     /// Each half comes from a SplitMix64 generator. The UUIDs are as unlikely to collide as random ones, but they are
     /// predictable. That is harmless for the names of znodes, which are not secret.
     struct Series: Sendable {
-        private var state: (UInt64, UInt64) = (.random(in: 0 ... .max), .random(in: 0 ... .max))
+        private var firstState: UInt64 = .random(in: 0 ... .max)
+        private var lastState: UInt64 = .random(in: 0 ... .max)
 
-        mutating func next() -> String { text(Self.advance(&state.0), Self.advance(&state.1)) }
+        mutating func next() -> String { text(Self.advance(&firstState), Self.advance(&lastState)) }
 
         private static func advance(_ state: inout UInt64) -> UInt64 {
             state &+= 0x9e37_79b9_7f4a_7c15
@@ -32,7 +33,8 @@ enum RandomUUID {
 
     /// Formats the two 64-bit halves as a UUID, overwriting the version and variant bits.
     static func text(_ first: UInt64, _ last: UInt64) -> String {
-        let (first, last) = (first & ~0xf000 | 0x4000, last & ~(0b11 << 62) | 0b10 << 62)
+        let first = first & ~0xf000 | 0x4000
+        let last = last & ~(0b11 << 62) | 0b10 << 62
         return String(unsafeUninitializedCapacity: 36) { buffer in
             func write(_ value: UInt64, to digits: Range<Int>) {
                 var rest = value

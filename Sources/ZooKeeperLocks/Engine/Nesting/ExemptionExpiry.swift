@@ -11,7 +11,8 @@ final class ExemptionExpiry: Sendable {
     /// Returns `nil` if the wait has no exemption that can expire.
     init?(_ exemption: ShutdownExemption, on client: ZooKeeperClient) {
         guard exemption.clientSponsors.canEnd || exemption.serviceSponsors.canEnd else { return nil }
-        (self.exemption, self.client) = (exemption, client)
+        self.exemption = exemption
+        self.client = client
     }
 
     /// Calls `abandonWait` when a shutdown has begun and the exemption from it has expired, until ``end()`` is called.

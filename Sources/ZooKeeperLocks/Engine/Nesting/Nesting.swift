@@ -24,7 +24,8 @@ struct Nesting {
 
     /// Describes a call for `paths` to the admission queue.
     func caller(requesting paths: @autoclosure () -> [NodePath]) -> AdmissionDemand.Caller {
-        var (caller, counted) = (AdmissionDemand.Caller(), [ObjectIdentifier]())
+        var caller = AdmissionDemand.Caller()
+        var counted = [ObjectIdentifier]()
         caller.depth = depth
         for (lease, enclosing) in entries {
             let driver = lease.contender.driver
@@ -79,7 +80,7 @@ struct Nesting {
             case (.read, .read) where !includingReaders: continue
             case (.permits, .permits(let count)):
                 let held = HeldPermits(of: leases(on: path))?.permits ?? 0
-                if held + count <= policy.permits ?? 0 { continue }
+                if held + count <= (policy.permits ?? 0) { continue }
             default: break
             }
             return Conflict(path: path, lease: lease)

@@ -32,7 +32,8 @@ struct ShutdownExemption {
 
     /// Returns whether a shutdown has begun that the request does not outlast.
     func endsWait(on client: ZooKeeperClient) -> Bool {
-        !fromService && ServiceShutdown.hasBegun || client.shutdownEndsWait(isForHolder: fromClient)
+        if !fromService, ServiceShutdown.hasBegun { return true }
+        return client.shutdownEndsWait(isForHolder: fromClient)
     }
 
     static let none = ShutdownExemption()

@@ -42,7 +42,10 @@ struct WaitPlan: Sendable {
 
     /// Creates the plan of a shared contender, which waits for as long as any of its tasks does, even in a shutdown.
     init(sharedAtDepth depth: Int, onlyIfAvailable: Bool) {
-        (isForHolder, endsWithService, collector, caller) = (true, false, nil, .init(depth: depth))
+        isForHolder = true
+        endsWithService = false
+        collector = nil
+        caller = .init(depth: depth)
         timeout = onlyIfAvailable ? .zero : nil
     }
 
@@ -51,10 +54,13 @@ struct WaitPlan: Sendable {
     @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, _ call: CallPlan) throws(LockError) {
         try call.validate(on: lockQueue.path)
         let timeout = call.remainder(on: lockQueue.client)
-        (self.timeout, collector) = (timeout, call.collector)
+        self.timeout = timeout
+        collector = call.collector
         let bodies = RunningBody.enclosing
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet || ServiceShutdown.hasBegun else {
-            (caller, isForHolder, endsWithService) = (.init(), false, timeout != .zero)
+            caller = .init()
+            isForHolder = false
+            endsWithService = timeout != .zero
             return
         }
         let held = Nesting(of: lockQueue.client, in: bodies)
@@ -73,7 +79,8 @@ struct WaitPlan: Sendable {
         let isTooLate = obeysService && ServiceShutdown.hasBegun
         endsWithService = obeysService && !isTooLate
         if isTooLate {
-            (self.timeout, obstacle) = (.zero, .shutdown)
+            self.timeout = .zero
+            obstacle = .shutdown
             return
         }
         guard !Task.isCancelled else { return }
@@ -209,7 +216,8 @@ private struct ConflictReport {
     private let client: ZooKeeperClient
 
     init(_ conflict: Nesting.Conflict) {
-        (path, client) = (conflict.path, conflict.lease.client)
+        path = conflict.path
+        client = conflict.lease.client
         origin = "\(conflict.lease.origin.file):\(conflict.lease.origin.line)"
     }
 

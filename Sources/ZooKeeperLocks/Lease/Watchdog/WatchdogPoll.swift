@@ -25,8 +25,7 @@ enum WatchdogPoll {
         _ = TimerThread.leaseDeadlines.schedule(atUptime: .now + delay, poll)
     }
 
-    /// It polls more often near a deadline, because the stop margin can be shorter than the interval. With thousands of
-    /// watchdogs, it leaves most of the time to the holders that are stopping.
+    /// Updates all running watchdogs, and schedules the next poll.
     @Sendable private static func poll() {
         let running = state.withLock { state in
             state.isScheduled = !state.running.isEmpty
@@ -38,6 +37,11 @@ enum WatchdogPoll {
         let earliestDeadline = running.compactMap { $0.update() }.min()
         let elapsed = Uptime.now - start
         let remaining = earliestDeadline.map { $0 - start } ?? interval
-        schedule(after: min(interval, max(remaining / 4, elapsed * 4, .milliseconds(1))))
+
+        // Poll more often near a deadline, because the stop margin can be shorter than the interval.
+        let preferredDelay = remaining / 4
+        // Updating thousands of watchdogs is slow, so leave most of the CPU time to the holders that are stopping.
+        let minimumDelay = max(elapsed * 4, .milliseconds(1))
+        schedule(after: min(interval, max(preferredDelay, minimumDelay)))
     }
 }

@@ -146,7 +146,8 @@ public struct BatchClaim: Sendable {
     {
         let items = ids.map(ItemName.init)
         if let error = validationError(items, count) { throw .session(error) }
-        var (plan, recipe) = (plan, self)
+        var plan = plan
+        var recipe = self
         recipe.collector = plan.collector
         let timeout = plan.collector != nil ? plan.timeout : plan.remainder(on: client).map { max($0, .seconds(1)) }
         let limit = try client.behavior.claimLimit(timeout, on: path)

@@ -46,7 +46,8 @@ final class ClaimRun: RequestOwner {
         by deadline: ContinuousClock.Instant,
         ticket: AdmissionDriver.Queue.Ticket?, origin: (file: String, line: Int)
     ) {
-        (label, self.origin) = (recipe.currentLabel, origin)
+        label = recipe.currentLabel
+        self.origin = origin
         self.recipe = recipe
         self.session = session
         self.items = items
@@ -152,7 +153,9 @@ final class ClaimRun: RequestOwner {
     }
 
     private func createParents(_ index: Int) {
-        let (path, acl, form) = (recipe.path, recipe.options.acl, items[index].form)
+        let path = recipe.path
+        let acl = recipe.options.acl
+        let form = items[index].form
         session.ensureExists(form.claims(path), data: [], acl: acl, from: path, deadline: deadline) {
             [self] result in
             if case .failure(let failure) = result { return handle(.failed(failure), index) }
@@ -271,7 +274,8 @@ final class ClaimRun: RequestOwner {
     private func end(_ failure: RequestFailure) {
         let removals = core.withLock { core -> [ClaimRemoval]? in
             guard !core.isFinished else { return nil }
-            (core.isFinished, core.failure) = (true, failure)
+            core.isFinished = true
+            core.failure = failure
             defer { core.obtained = [] }
             return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt, zxid: $0.zxid) }
         }

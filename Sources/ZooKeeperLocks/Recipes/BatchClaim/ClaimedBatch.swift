@@ -50,7 +50,10 @@ public final class ClaimedBatch: Sendable {
         /// The items that were held when the body finished, or `nil` until then.
         var heldWhenBodyFinished: Set<Int>?
 
-        init(count: Int) { (itemStates, heldCount) = (Array(repeating: .held, count: count), count) }
+        init(count: Int) {
+            itemStates = Array(repeating: .held, count: count)
+            heldCount = count
+        }
 
         /// Ends the hold on an item that has not been released.
         mutating func end(_ index: Int, as state: ItemState) {

@@ -100,7 +100,10 @@ struct ItemClaim: Sendable {
             return send(.createParents)
         default: break
         }
-        if failure.outcomeIsUnknown { (outcomeIsUnknown, operation) = (true, .check) }
+        if failure.outcomeIsUnknown {
+            outcomeIsUnknown = true
+            operation = .check
+        }
         return retryIfTransient(failure)
     }
 

@@ -15,7 +15,8 @@ struct TermReporter: Sendable {
 
     /// Creates the gauge, which therefore exists from the moment that the candidate joins the election.
     init(_ election: LeaderElection) {
-        (path, logger) = (election.path, election.client.configuration.logger)
+        path = election.path
+        logger = election.client.configuration.logger
         #if MetricsSupport
         isLeader = (election.client.metricsBackend ?? .current)?.flag("zookeeper.election.leader", path: path)
         #endif

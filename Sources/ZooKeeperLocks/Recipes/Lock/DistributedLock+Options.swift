@@ -197,7 +197,9 @@ extension QueueConfiguration {
         if case .perProcess(let maxConsecutive, let linger) = options.fairness {
             turns = TurnLimits(maxConsecutive: maxConsecutive, linger: linger)
         }
-        (self.recipe, metricsName, expectsBusyQueue) = (recipe, options.metricsName, options.expectsBusyQueue)
+        self.recipe = recipe
+        metricsName = options.metricsName
+        expectsBusyQueue = options.expectsBusyQueue
     }
 }
 

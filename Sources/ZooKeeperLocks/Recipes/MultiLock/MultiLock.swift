@@ -76,9 +76,17 @@ public struct MultiLock: Sendable {
         guard options.fairness == .strict else {
             throw invalidArgument("taking turns within a process could cause deadlocks; set `fairness` to `.strict`")
         }
-        let recipe: RecipeKind = stripes != nil ? .stripedLock : keyedParent != nil ? .keyedLock : .multiLock
+        let recipe: RecipeKind =
+            if stripes != nil {
+                .stripedLock
+            } else if keyedParent != nil {
+                .keyedLock
+            } else {
+                .multiLock
+            }
         var configuration = QueueConfiguration(options, for: recipe)
-        (configuration.keyedParent, configuration.isWithinRecipe) = (keyedParent, keyedParent != nil)
+        configuration.keyedParent = keyedParent
+        configuration.isWithinRecipe = keyedParent != nil
         let policy = configuration.exclusivePolicy
         for path in self.paths.dropFirst() {
             try configuration.validate(

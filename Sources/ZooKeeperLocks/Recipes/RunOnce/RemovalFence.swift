@@ -42,7 +42,9 @@ struct RemovalFence: Sendable {
     }
 
     private init(holding lease: Lease, under parent: NodePath) async throws(ZooKeeperError) {
-        (self.lease, self.parent, version) = (lease, parent, -1)
+        self.lease = lease
+        self.parent = parent
+        version = -1
         time = try await lease.client.get(lease.node).stat.ctime
         guard let stat = try await lease.client.exists(parent), stat.version != 0, stat.dataLength == 0 else { return }
         do {
@@ -58,12 +60,15 @@ struct RemovalFence: Sendable {
         do {
             let (data, old) = try await client.get(parent)
             let new = try await client.set(parent, data: data, version: old.version)
-            (time, lease, self.parent, version) = (new.mtime, nil, parent, new.version)
+            time = new.mtime
+            lease = nil
+            self.parent = parent
+            version = new.version
         } catch {
             guard error.code == .badVersion || error.code == .noNode else { throw error }
             return nil
         }
-        guard try await client.exists(lock)?.numChildren ?? 0 == 0 else { return nil }
+        if let stat = try await client.exists(lock), stat.numChildren != 0 { return nil }
     }
 
     /// Appends the operation that fails if another removal may have begun.

@@ -46,8 +46,10 @@ struct ResultRemoval: Sendable {
         var size: Int
     }
 
-    /// The limits on what is in flight, behind which the client's heartbeats wait.
-    private static let (maximumPaths, maximumBytes) = (64, 1 << 20)
+    /// The limit on the paths in flight, behind which the client's heartbeats wait.
+    private static let maximumPaths = 64
+    /// The same limit for their size.
+    private static let maximumBytes = 1 << 20
 
     let client: ZooKeeperClient
     let parent: NodePath
@@ -55,7 +57,10 @@ struct ResultRemoval: Sendable {
     /// Resolves when another removal has replaced one without a lock.
     private let takeover = Promise<Void>()
 
-    init(client: ZooKeeperClient, parent: NodePath) { (self.client, self.parent) = (client, parent) }
+    init(client: ZooKeeperClient, parent: NodePath) {
+        self.client = client
+        self.parent = parent
+    }
 
     func run(age: Duration) async throws -> Int {
         guard age >= .zero else {
@@ -138,8 +143,8 @@ struct ResultRemoval: Sendable {
                 guard deletion.hasResult, try await client.exists(path)?.numChildren == 1 else { return nil }
                 break
             }
-            guard stat.ephemeralOwner == 0, ParentData(data).isDisposable(data) || data.isEmpty && deletion.hasResult
-            else { return nil }
+            let isDisposable = ParentData(data).isDisposable(data) || (data.isEmpty && deletion.hasResult)
+            guard stat.ephemeralOwner == 0, isDisposable else { return nil }
             deletion.operations.append((lock, stat.version))
         default: return nil
         }

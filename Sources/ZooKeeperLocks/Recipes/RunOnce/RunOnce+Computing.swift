@@ -19,7 +19,8 @@ extension RunOnce {
     ) async throws -> [UInt8]? {
         let shield =
             client.behavior.shieldsComputations && !options.cancelsWithCaller ? CancellationShield(for: lease) : nil
-        var (hasBegun, result): (Bool, [UInt8]?) = (false, nil)
+        var hasBegun: Bool = false
+        var result: [UInt8]? = nil
         do {
             try await lease.run(
                 { lease in
@@ -34,7 +35,7 @@ extension RunOnce {
                 }, shield: shield, preparesWork: true, isolation: isolation)
         } catch is ReturnedGrant {
             return nil
-        } catch LockError.lost(_, let reason, _) where result != nil || !hasBegun && reason != .heldTooLong {
+        } catch LockError.lost(_, let reason, _) where result != nil || (!hasBegun && reason != .heldTooLong) {
             // A `maximumHold` that is too short for the first reads would end every further attempt too.
             // The lease may also be lost just after the result was stored, which other callers then receive.
         }
@@ -91,9 +92,9 @@ extension RunOnce {
                 try lease.checkHeld()
                 throw LockError.cancelled(path)
             }
-            let isStored = try await store(bytes, replacing: snapshot, lease)
+            let isUsable = try await store(bytes, replacing: snapshot, lease)
             if evaluator.acceptsSuperseded { call.group.latest.withLock { $0 = (bytes, start, fingerprint) } }
-            if isStored || evaluator.acceptsSuperseded { return bytes }
+            if isUsable || evaluator.acceptsSuperseded { return bytes }
         }
     }
 

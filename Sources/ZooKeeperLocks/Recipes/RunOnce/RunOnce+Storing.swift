@@ -8,20 +8,24 @@ extension RunOnce {
     /// No usable server rejects a record of this size. It has already accepted the fingerprint.
     private var safeRecordLength: Int { options.fingerprint == nil ? 1024 : 1024 + 2 * Self.maximumFingerprintLength }
 
-    /// Publishes the result of a computation, and returns `false` if it was invalidated in the meantime.
+    /// Publishes the result of a computation.
+    ///
+    /// - Returns: `false` if the result was invalidated in the meantime. `true` if it was stored, or if the write failed
+    ///   with an error after which the caller still receives the result.
     func store(_ bytes: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(LockError) -> Bool {
         let outcome = await lease.record(waitingFor: client.behavior.storageWait, andWhileHeld: true) {
             () async throws(LockError) in
             try await publish(.value(bytes), replacing: snapshot, lease)
         }
-        switch outcome {
-        case .success(let isStored): return isStored
-        case .failure(let error):
-            guard client.behavior.returnsUnstoredResult(after: error) else { throw error }
-            return true
-        case nil:
+        guard let outcome else {
+            // A loss or a cancellation has ended the wait, and the write continues in the background.
             try lease.checkHeld()
             throw .cancelled(path)
+        }
+        switch outcome {
+        case .success(let isStored): return isStored
+        case .failure(let error) where client.behavior.returnsUnstoredResult(after: error): return true
+        case .failure(let error): throw error
         }
     }
 
@@ -34,7 +38,8 @@ extension RunOnce {
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
         let record = makeRecord(kind, run: run)
-        var (losses, usesPlaceholder) = (0, !snapshot.exists)
+        var losses = 0
+        var usesPlaceholder = !snapshot.exists
         while true {
             let begin = ContinuousClock.now
             do throws(ZooKeeperError) {

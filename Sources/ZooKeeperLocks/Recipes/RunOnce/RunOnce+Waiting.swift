@@ -58,7 +58,8 @@ extension RunOnce {
 
     /// Waits for a new result or a shared failure. Returns `nil` if the task is cancelled.
     private func waitForResult(_ call: Call) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision? {
-        var (cursor, fired) = (ChangeCursor(), Watch?.none)
+        var cursor = ChangeCursor()
+        var fired = Watch?.none
         return try await cursor.next(&fired) { fired async throws(ZooKeeperError) in
             // A change usually ends the wait, and the server would keep another watch until the result is removed.
             if let fired, let decision = call.decision(for: try await readResult()) { return (decision, fired) }

@@ -119,7 +119,8 @@ public struct RunOnce: Sendable {
     /// The maximum size of a result, in bytes.
     public static let maximumLength = 950_000
 
-    static let (lockName, resultName) = ("lock", "result")
+    static let lockName = "lock"
+    static let resultName = "result"
 
     let lock: DistributedLock
     var result: NodePath { path.appending(unchecked: Self.resultName) }
@@ -143,8 +144,10 @@ public struct RunOnce: Sendable {
         var configuration = QueueConfiguration()
         configuration.label = options.label
         configuration.acl = options.acl
-        (configuration.isWithinRecipe, configuration.isSingleUse) = (true, true)
-        (configuration.recipe, configuration.metricsName) = (.runOnce, options.metricsName)
+        configuration.isWithinRecipe = true
+        configuration.isSingleUse = true
+        configuration.recipe = .runOnce
+        configuration.metricsName = options.metricsName
         configuration.waitsForConfirmedLease = options.waitsForConfirmedLease
         configuration.maximumHold = options.maximumHold
         configuration.sharesResult = client.behavior.queuesOneWaiterForAResult

@@ -41,7 +41,10 @@ struct RunOnceRecord: Hashable, Sendable {
     }
 
     init(_ kind: Kind, run: String, owner: Owner?, fingerprint: [UInt8]? = nil) {
-        (self.kind, self.run, self.owner, self.fingerprint) = (kind, run, owner, fingerprint)
+        self.kind = kind
+        self.run = run
+        self.owner = owner
+        self.fingerprint = fingerprint
     }
 
     /// Parses a record. Returns `nil` if the data is not a record.
@@ -55,7 +58,9 @@ struct RunOnceRecord: Hashable, Sendable {
             kind = header.basis.map { .superseded(Array(data[(end + 1)...]), basis: $0) } ?? .invalidated
         default: return nil
         }
-        (run, owner, fingerprint) = (header.run, header.owner, header.fingerprint.map { [UInt8]($0) })
+        run = header.run
+        owner = header.owner
+        fingerprint = header.fingerprint.map { [UInt8]($0) }
     }
 
     private static func header(of data: [UInt8]) -> (header: Header, end: Int)? {
@@ -73,9 +78,15 @@ struct RunOnceRecord: Hashable, Sendable {
         var header = Header(kind: "invalidated", run: run, owner: owner, fingerprint: fingerprint.map { Data($0) })
         var payload: [UInt8] = []
         switch kind {
-        case .value(let bytes): (header.kind, payload) = ("value", bytes)
-        case .failure(let description): (header.kind, header.failure) = ("failure", description)
-        case .superseded(let bytes, let basis): (header.basis, payload) = (basis, bytes)
+        case .value(let bytes):
+            header.kind = "value"
+            payload = bytes
+        case .failure(let description):
+            header.kind = "failure"
+            header.failure = description
+        case .superseded(let bytes, let basis):
+            header.basis = basis
+            payload = bytes
         case .started, .invalidated: break
         }
         let encoder = JSONEncoder()

@@ -14,9 +14,12 @@ struct CalendarRule: Sendable {
     private let timeZone: TimeZone
 
     init(_ components: DateComponents, in calendar: Calendar) {
-        (self.components, self.calendar) = (components, calendar)
+        self.components = components
+        self.calendar = calendar
         timeZone = components.timeZone ?? calendar.timeZone
-        (self.components.calendar, self.components.timeZone, self.calendar.timeZone) = (nil, nil, .gmt)
+        self.components.calendar = nil
+        self.components.timeZone = nil
+        self.calendar.timeZone = .gmt
     }
 
     /// Whether the rule matches in every hour, so that it follows elapsed time when the clocks change.
@@ -50,7 +53,8 @@ struct CalendarRule: Sendable {
             ("minute", components.minute), ("second", components.second),
         ]
         let zone = "in \(timeZone.identifier)"
-        if let hour = components.hour, components.second ?? 0 == 0, fields.dropLast(3).allSatisfy({ $0.value == nil }) {
+        let isDaily = fields.dropLast(3).allSatisfy { $0.value == nil }
+        if isDaily, let hour = components.hour, (components.second ?? 0) == 0 {
             let time = [hour, components.minute ?? 0].map { $0 < 10 ? "0\($0)" : "\($0)" }
             return "daily at \(time.joined(separator: ":")) \(zone)"
         }

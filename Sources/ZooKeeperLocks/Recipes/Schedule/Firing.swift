@@ -6,7 +6,10 @@ package struct ExternalPeriod: Hashable, Sendable {
     /// The description of the schedule.
     package let schedule: String
 
-    package init(_ times: Range<Int64>, schedule: String) { (self.times, self.schedule) = (times, schedule) }
+    package init(_ times: Range<Int64>, schedule: String) {
+        self.times = times
+        self.schedule = schedule
+    }
 
     /// Creates the period of the given length that contains `time`, counted from the Unix epoch.
     ///
@@ -69,7 +72,8 @@ package struct Firing: Hashable, Sendable {
         var runner: Owner
 
         package init(_ command: [String], label: String?) {
-            (job, runner) = (JobIdentity(command: command), .current(label: label))
+            job = JobIdentity(command: command)
+            runner = .current(label: label)
         }
     }
 
@@ -87,7 +91,10 @@ package struct Firing: Hashable, Sendable {
     package var schedulerZone: String?
     package var command: Command?
 
-    package init(_ period: ExternalPeriod) { (self.period, surroundings) = (period, period.times) }
+    package init(_ period: ExternalPeriod) {
+        self.period = period
+        surroundings = period.times
+    }
 
     /// - Parameter state: `nil` if it could not be read.
     func outcome(in state: JobState?, lock: LockState) -> Outcome {
@@ -99,7 +106,8 @@ package struct Firing: Hashable, Sendable {
 
     /// The job may have been run with another schedule, so any attempt whose time is in this period belongs to it.
     private func verdict(in state: JobState, lock: LockState) -> Verdict? {
-        let (times, record) = (period.times, state.record.value)
+        let times = period.times
+        let record = state.record.value
         let successes = state.attempts.filter { $0.outcome == .succeeded }.map(\.scheduled)
         if successes.contains(where: times.contains) || record?.lastSuccess.map(times.contains) == true {
             return .complete

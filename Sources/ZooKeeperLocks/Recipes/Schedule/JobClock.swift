@@ -63,15 +63,23 @@ extension Lease {
     /// The task polls the clock, because a manual clock takes a sleeping task for an idle instance and moves on.
     func limitHold(to limit: Duration, on clock: any JobClock) -> Task<Void, any Error> {
         let limit = limit.bounded
-        let (start, tenth) = (clock.now.milliseconds, limit / 10)
+        let start = clock.now.milliseconds
+        let tenth = limit / 10
         return Task.detached { [contender] in
             func wait(until time: Int64) async throws {
                 while clock.now.milliseconds < time { try await Task.sleep(for: .milliseconds(50)) }
             }
-            var (end, progress, hasWarned) = (start + limit.milliseconds, Uptime?.none, false)
+            var end = start + limit.milliseconds
+            var progress = Uptime?.none
+            var hasWarned = false
             while true {
-                let (now, latest) = (clock.now.milliseconds, contender.withHoldState(\.lastProgress))
-                if latest != progress { (end, progress, hasWarned) = (now + limit.milliseconds, latest, false) }
+                let now = clock.now.milliseconds
+                let latest = contender.withHoldState(\.lastProgress)
+                if latest != progress {
+                    end = now + limit.milliseconds
+                    progress = latest
+                    hasWarned = false
+                }
                 if now >= end - tenth.milliseconds, !exchange(&hasWarned, with: true) {
                     contender.notify(.holdEnds(.now + tenth))
                 }

@@ -8,7 +8,8 @@ struct JobJitter: Sendable {
     init() {}
 
     init(upTo limit: Duration?, path: NodePath) {
-        (self.limit, hash) = (limit?.bounded.milliseconds ?? 0, StripeHash.hash(path.string.utf8))
+        self.limit = limit?.bounded.milliseconds ?? 0
+        hash = StripeHash.hash(path.string.utf8)
         // The last bytes of a path hardly affect the high bits of that hash, so mix it as SplitMix64 does.
         hash = (hash ^ hash >> 30) &* 0xbf58_476d_1ce4_e5b9
         hash = (hash ^ hash >> 27) &* 0x94d0_49bb_1331_11eb

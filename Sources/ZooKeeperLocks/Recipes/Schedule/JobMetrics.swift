@@ -15,7 +15,8 @@ struct JobMetrics: Sendable {
     init(_ path: NodePath, client: ZooKeeperClient) {
         #if MetricsSupport
         let backend = client.metricsBackend ?? MetricsBackend.current
-        let (factory, dimension) = (backend?.factory, ("path", path.string))
+        let factory = backend?.factory
+        let dimension = ("path", path.string)
         self.path = path
         gauges = backend.map { backend in backend.attachments.value(of: JobGauges.self) { JobGauges(backend.factory) } }
         // Create the counters now, because a monitoring system cannot see an increase in a series that is new.
@@ -60,7 +61,8 @@ struct JobMetrics: Sendable {
         gauges.set(.lastSuccess, of: path, to: seconds(record?.lastSuccess))
         gauges.set(.lastStart, of: path, to: seconds(record?.started))
         // During a run, the other gauges keep describing the previous attempt.
-        let (hasEnded, isCancelled) = (record?.outcome != .running, record?.isCancelled == true)
+        let hasEnded = record?.outcome != .running
+        let isCancelled = record?.isCancelled == true
         gauges.set(.lastDuration, of: path, to: seconds(record?.duration), replacing: hasEnded)
         let hasFailed = record?.outcome == .failed && !isCancelled
         gauges.set(.lastFailed, of: path, to: hasFailed ? 1 : 0, replacing: hasEnded || isCancelled)

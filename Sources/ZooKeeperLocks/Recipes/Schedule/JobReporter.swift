@@ -26,7 +26,10 @@ struct JobReporter: Sendable {
     let metrics: JobMetrics
     private let job: ScheduledJob
 
-    init(_ job: ScheduledJob) { (self.job, metrics) = (job, JobMetrics(job.path, client: job.client)) }
+    init(_ job: ScheduledJob) {
+        self.job = job
+        metrics = JobMetrics(job.path, client: job.client)
+    }
 
     func report(_ notice: JobNotice) {
         switch notice {

@@ -24,8 +24,11 @@ struct JobRunner {
     private var timetables: TimetablePolicy
 
     init(_ job: ScheduledJob, origin: (file: String, line: Int), outlivesSchedule: Bool) {
-        (self.job, self.origin, self.outlivesSchedule) = (job, origin, outlivesSchedule)
-        (reporter, clock) = (JobReporter(job), ClockMonitor(job.options.clock))
+        self.job = job
+        self.origin = origin
+        self.outlivesSchedule = outlivesSchedule
+        reporter = JobReporter(job)
+        clock = ClockMonitor(job.options.clock)
         let jitter = JobJitter(upTo: job.options.maximumJitter, path: job.path)
         let timeline = JobTimeline(schedule: job.schedule, jitter: jitter)
         policy = JobPolicy(timeline, options: job.options, startingAt: clock.read().now)
@@ -38,7 +41,8 @@ struct JobRunner {
     mutating func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
         reporter.metrics.addInstance()
         defer { reporter.metrics.removeInstance(of: job.client) }
-        let (running, location) = (RunningJobs.of(job.client), "\(origin.file):\(origin.line)")
+        let running = RunningJobs.of(job.client)
+        let location = "\(origin.file):\(origin.line)"
         if let other = running.add(location, at: job.path) { reporter.report(.sharedPath(own: location, other: other)) }
         defer { running.remove(location, at: job.path) }
         while !isStopping {
@@ -69,7 +73,8 @@ struct JobRunner {
         let limit = watch == nil ? now + Self.pollingInterval : .max
         switch decision {
         case .run:
-            let (lock, origin) = (job.lock, origin)
+            let lock = job.lock
+            let origin = origin
             try await lock.client.run(
                 { try await attemptIfDue(holding: $0, body) }, .unlimited, isolation: isolation,
                 acquire: {
@@ -120,13 +125,16 @@ struct JobRunner {
 
     private func read() async throws -> (Stored<JobControlRecord>, Watch?, JobRecord?) {
         try await perform { [store] () async throws(ZooKeeperError) in
-            var (control, watch): (Stored<JobControlRecord>, Watch?)
+            var control: Stored<JobControlRecord>
+            var watch: Watch?
             do throws(ZooKeeperError) {
                 let watched = try await store.watchControl()
-                (control, watch) = (watched.control, watched.watch)
+                control = watched.control
+                watch = watched.watch
             } catch {
                 guard error.code == .tooManyWatches else { throw error }
-                (control, watch) = (try await store.read(JobControlRecord.self), nil)
+                control = try await store.read(JobControlRecord.self)
+                watch = nil
             }
             return (control, watch, try await store.read(JobRecord.self).value)
         }
@@ -209,7 +217,8 @@ struct JobRunner {
         let stopObserver = Task.detached { [ledger = job.ledger, running = RunningBody.enclosing.last?.body] in
             if let summary = await ledger.waitForStop(of: attempt), stop.resolve(summary) { running?.cancel() }
         }
-        var (failure, isCancelled): (String?, Bool) = (nil, false)
+        var failure: String? = nil
+        var isCancelled: Bool = false
         do {
             try lease.checkHeld()
             try await body(Date(milliseconds: period.start), lease)

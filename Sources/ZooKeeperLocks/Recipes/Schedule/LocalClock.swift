@@ -24,11 +24,12 @@ package struct LocalClock: Sendable {
     /// and a skipped one does not count.
     func nextOccurrence(after time: Int64, of nextMatch: (_ afterLocal: Int64) -> Int64?) -> Int64? {
         let offsets = offsets(around: time)
-        var (local, earliest) = (time + offsets.reduce(.max, min), Int64.max)
+        var local = time + offsets.reduce(.max, min)
+        var earliest = Int64.max
         // When the clocks go back, a later local time can occur at an earlier instant.
         while let match = nextMatch(local) {
             earliest = instants(showing: match).filter { $0 > time }.reduce(earliest, min)
-            if match - offsets.reduce(.min, max) >= earliest || match - time > 2 * Self.margin && earliest < .max {
+            if match - offsets.reduce(.min, max) >= earliest || (match - time > 2 * Self.margin && earliest < .max) {
                 break
             }
             local = match
@@ -45,7 +46,8 @@ package struct LocalClock: Sendable {
     /// Returns the first instant at which the clock shows `local`, or at which it skips that time.
     func firstInstant(showing local: Int64) -> Int64 {
         if let instant = instants(showing: local).min() { return instant }
-        var (before, after) = ((local - Self.margin) / 1000, (local + Self.margin) / 1000)
+        var before = (local - Self.margin) / 1000
+        var after = (local + Self.margin) / 1000
         while after - before > 1 {
             let middle = (before + after) / 2
             if middle * 1000 + offset(at: middle * 1000) < local { before = middle } else { after = middle }

@@ -118,7 +118,8 @@ public struct ScheduledJob: Sendable {
             maximumHold: options.clock == nil ? options.maximumHold : nil, isLongRunning: true, recipe: .job)
         lock = try DistributedLock(path, client: client, configuration: configuration)
         ledger = try JobLedger(path, client: client, label: options.label, acl: options.acl)
-        (self.schedule, self.options) = (schedule, options)
+        self.schedule = schedule
+        self.options = options
     }
 
     /// Takes part in the job, and runs `body` for each period and requested run that this instance gets.

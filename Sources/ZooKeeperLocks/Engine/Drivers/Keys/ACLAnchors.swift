@@ -35,7 +35,8 @@ final class ACLAnchors: Sendable {
 
     /// Protects the ACL of a keyed lock's new contender in the background, unless the session has already done so.
     func protect(_ node: NodePath, of queue: LockQueue, in session: Session) {
-        let (acl, client) = (queue.configuration.acl, queue.client)
+        let acl = queue.configuration.acl
+        let client = queue.client
         guard acl != .sharedOpen, let parent = queue.configuration.keyedParent else { return }
         let key = Key(acl: acl, credentialCount: client.credentialCount)
         switch protected.withLock({ $0.count < Self.maximumACLs || $0.contains(key) ? $0.insert(key).inserted : nil }) {

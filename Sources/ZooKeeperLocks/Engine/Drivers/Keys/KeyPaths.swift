@@ -56,7 +56,9 @@ final class KeyPaths: Sendable {
         private let pendingCount = Locked(1)
 
         init(_ session: Session, _ client: ZooKeeperClient) {
-            (self.session, self.client, deadline) = (session, client, .now + client.configuration.requestTimeout)
+            self.session = session
+            self.client = client
+            deadline = .now + client.configuration.requestTimeout
             observer = session.observe(delaysShutdown: true) { _ in }.0
         }
 

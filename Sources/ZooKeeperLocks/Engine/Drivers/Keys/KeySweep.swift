@@ -36,7 +36,9 @@ final class KeySweep: Sendable {
     private let state = Locked(State())
 
     init(of parent: NodePath, in session: Session, requestTimeout: Duration) {
-        (self.parent, self.session, self.requestTimeout) = (parent, session, requestTimeout)
+        self.parent = parent
+        self.session = session
+        self.requestTimeout = requestTimeout
     }
 
     private var keys: KeyPaths { session.services.keys }
@@ -53,7 +55,10 @@ final class KeySweep: Sendable {
         session.submit(.children(parent, watch: nil), deadline: deadline) { [self] result in
             guard case .success(.children(let names, _)) = result else { return session.removeObserver(observer) }
             // A random order keeps long-held keys from hiding the abandoned ones in every sweep.
-            state.withLock { ($0.remaining, $0.keyCount) = (names.shuffled(), names.count) }
+            state.withLock {
+                $0.remaining = names.shuffled()
+                $0.keyCount = names.count
+            }
             readSample()
         }
     }

@@ -79,7 +79,8 @@ extension MachineDriver {
     /// Starts the deletion of the key paths, after the contender's znodes have been deleted.
     func leaveKeys() {
         guard let parent = configuration.keyedParent, let (entry, ids) = withCore({ $0.keys.take() }) else { return }
-        let (session, keys) = (entry.session, entry.services.keys)
+        let session = entry.session
+        let keys = entry.services.keys
         var queue = 0
         ids.forEach { id in
             keys.leave(id, hasWaited: withCore { $0.machine.hasWaited(inQueue: queue) }, in: session, of: client)

@@ -18,7 +18,8 @@ final class PathPins: Sendable {
     private let pins = Locked<[NodePath: NodePath]?>([:])
 
     init(for lockQueue: LockQueue, in session: Session) {
-        (self.lockQueue, self.session) = (lockQueue, session)
+        self.lockQueue = lockQueue
+        self.session = session
     }
 
     private var deadline: ContinuousClock.Instant { .now + lockQueue.client.configuration.requestTimeout }
@@ -30,9 +31,8 @@ final class PathPins: Sendable {
         completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         guard pins.withLock({ $0 != nil && $0?[path] == nil }) else { return completion(.success(())) }
-        let (node, acl) = (
-            path.appending(unchecked: ChildName.pinPrefix + RandomUUID.next()), lockQueue.configuration.acl
-        )
+        let node = path.appending(unchecked: ChildName.pinPrefix + RandomUUID.next())
+        let acl = lockQueue.configuration.acl
         if attempt > 1, session.isKnownUsable(acl) {
             let request = Request.create(path, data: ParentData.empty, mode: .container, acl: acl)
             session.submit(request, deadline: deadline) { _ in }

@@ -56,7 +56,8 @@ final class AdmissionDriver: Sendable {
     /// reservation when the call has stopped waiting or has deleted its znodes.
     func request(_ demand: AdmissionDemand, for waiter: Waiter, in session: Session) -> (Reservation, Start) {
         // In a session that has ended, the call's requests fail with the reason for that.
-        var (ticket, start) = (Queue.Ticket.max, Start(event: .admitted))
+        var ticket = Queue.Ticket.max
+        var start = Start(event: .admitted)
         var arrival: Uptime?
         withState(in: session) { state, conditions in
             arrival = conditions.now
@@ -68,7 +69,7 @@ final class AdmissionDriver: Sendable {
             ticket = result.ticket
             guard result.verdict == .queued else { return }
             start.event = state.shutdownStage.map { .shuttingDown($0) }
-            start.needsUpdate = state.timer == nil || state.queue.isOpen(conditions) && !state.isAwaitingThread
+            start.needsUpdate = state.timer == nil || (state.queue.isOpen(conditions) && !state.isAwaitingThread)
         }
         return (
             Reservation(
@@ -86,7 +87,9 @@ final class AdmissionDriver: Sendable {
     /// A large backlog is admitted from a task, unless `immediately` is set. A process that lacks CPU time would
     /// otherwise spend it on acquiring more locks than its tasks get to use.
     func update(in session: Session, immediately: Bool = false, _ change: (inout Queue, AdmissionConditions) -> Void) {
-        var (isAdmitting, needsTask, lacksRoom) = (false, false, false)
+        var isAdmitting = false
+        var needsTask = false
+        var lacksRoom = false
         withState(in: session) { state, conditions in
             change(&state.queue, conditions)
             hasLargeBacklog.store(state.queue.queuedCount > 1_024, ordering: .relaxed)
@@ -100,7 +103,10 @@ final class AdmissionDriver: Sendable {
         }
         if needsTask {
             Task.detached { [self, start = Uptime.now] in
-                state.withLock { ($0.isAwaitingThread, $0.queue.schedulingDelay) = (false, .now - start) }
+                state.withLock {
+                    $0.isAwaitingThread = false
+                    $0.queue.schedulingDelay = .now - start
+                }
                 update(in: session, immediately: true) { _, _ in }
             }
         }
@@ -110,7 +116,9 @@ final class AdmissionDriver: Sendable {
                 var (waiter, event): (Waiter?, Event?)
                 withState(in: session) { state, conditions in
                     let next = state.queue.next(conditions)
-                    (waiter, state.isAdmitting, lacksRoom) = (next?.waiter, next != nil, state.queue.shortage != nil)
+                    waiter = next?.waiter
+                    state.isAdmitting = next != nil
+                    lacksRoom = state.queue.shortage != nil
                     if next?.verdict == .admitted { event = .admitted }
                     guard next?.verdict == .noRoom else { return }
                     event = .rejected(state.queue.noRoomFailure("no room for a call that does not wait", conditions))
@@ -129,9 +137,10 @@ final class AdmissionDriver: Sendable {
             let isOverdue = conditions.now - (state.queue.refresh() ?? conditions.now) >= .seconds(2)
             state.timer = nil
             // An outage is logged separately.
-            guard isOverdue, conditions.isConnected, !hasOutage, state.nextWarning ?? conditions.now <= conditions.now
-            else { return }
-            (warning, state.nextWarning) = (state.queue.warning(conditions), conditions.now + .seconds(30))
+            guard isOverdue, conditions.isConnected, !hasOutage else { return }
+            if let nextWarning = state.nextWarning, conditions.now < nextWarning { return }
+            warning = state.queue.warning(conditions)
+            state.nextWarning = conditions.now + .seconds(30)
         }
         if let warning { session.logger.report(.warning, "\(warning.message)", metadata: warning.metadata) }
         update(in: session, immediately: true) { _, _ in }

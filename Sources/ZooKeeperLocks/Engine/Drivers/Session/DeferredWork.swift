@@ -65,9 +65,15 @@ package final class DeferredWork: Sendable {
             var isAnyDue = false
             state.items.update { item in
                 let due = item.due ?? now + Double(item.intervals)
-                (item.due, isAnyDue) = (due, isAnyDue || due <= now)
+                item.due = due
+                isAnyDue = isAnyDue || due <= now
             }
-            let items = isAnyDue ? state.items.removeAll { $0.due ?? now <= now } : []
+            var items: [Item] = []
+            if isAnyDue {
+                items = state.items.removeAll { item in
+                    (item.due ?? now) <= now
+                }
+            }
             state.hasTimer = state.items.count > 0
             return (items, state.hasTimer)
         }

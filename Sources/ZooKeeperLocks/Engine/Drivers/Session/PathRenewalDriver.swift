@@ -58,8 +58,11 @@ final class PathRenewalDriver: Sendable {
         _ path: NodePath, in session: Session, for waiter: Waiter?, makeAttempt: @escaping @Sendable () -> PathRenewal
     ) {
         let (isNew, position) = state.withLock { state -> (Bool, QueueView.Ahead?) in
-            guard waiter != nil || state.schedule.isDue(path, at: .now) && state.runs.count < Self.maximumBackgroundRuns
-            else { return (false, nil) }
+            if waiter == nil {
+                let mayRunInBackground =
+                    state.schedule.isDue(path, at: .now) && state.runs.count < Self.maximumBackgroundRuns
+                guard mayRunInBackground else { return (false, nil) }
+            }
             let isNew = state.runs[path] == nil
             state.runs[path, default: Run()].waiters += waiter.map { [$0] } ?? []
             isActive.store(true, ordering: .relaxed)
@@ -97,26 +100,34 @@ final class PathRenewalDriver: Sendable {
 
     /// Reports the queue to the waiting calls, and forgets those that have ended.
     private func updateWaiters(of attempt: PathRenewal) {
-        let (waiters, previous) = state.withLock { state in
-            defer { state.runs[attempt.path]?.position = attempt.position }
-            return (state.runs[attempt.path]?.waiters ?? [], state.runs[attempt.path]?.position)
+        let (waiters, isFirstReport) = state.withLock { state in
+            let previous = state.runs[attempt.path]
+            state.runs[attempt.path]?.position = attempt.position
+            return (previous?.waiters ?? [], previous?.position == nil)
         }
+
         if let position = attempt.position {
-            let isShared = ContenderName(position.head).map { $0.claim != .exclusive && $0.claim != .write } == true
+            let isHeadShared: Bool =
+                switch ContenderName(position.head)?.claim {
+                case .read, .permits: true
+                case .exclusive, .write, nil: false
+                }
             for waiter in waiters {
-                if previous == nil { waiter.onBusy(position) }
-                if isShared, let limit = waiter.sharingLimit, limit < .now {
+                if isFirstReport { waiter.onBusy(position) }
+                if isHeadShared, let limit = waiter.sharingLimit, limit < .now {
                     waiter.completion(.failure(.exhausted(Self.busyRemedy)))
                 }
             }
         }
-        // Other threads only append.
+
+        // Other threads only append, so `waiters` is still a prefix of the stored array.
         let remaining = waiters.filter { !$0.call.hasEnded }
         state.withLock { $0.runs[attempt.path]?.waiters.replaceSubrange(waiters.indices, with: remaining) }
     }
 
     private func finish(_ attempt: PathRenewal, _ outcome: PathRenewal.Outcome, _ context: Context) {
-        let (session, path) = (context.session, attempt.path)
+        let session = context.session
+        let path = attempt.path
         switch attempt.marker {
         case .created(let node): session.discard(node)
         case .unknown(let prefix): session.abandonCreate(of: prefix)

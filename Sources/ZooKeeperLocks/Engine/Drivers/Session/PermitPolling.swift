@@ -23,7 +23,8 @@ final class PermitPolling: Sendable {
 
     /// Call this after adding one of the session's ``PermitWaiters``.
     func start(in session: Session) {
-        guard !state.withLock({ exchange(&$0.isScheduled, with: true) }) else { return }
+        let wasScheduled = state.withLock { exchange(&$0.isScheduled, with: true) }
+        guard !wasScheduled else { return }
         TimerThread.shared.schedule(at: .now + session.timeout / 8) { [weak session] in
             if let session { session.services.permitPolling.poll(session) }
         }
@@ -35,9 +36,11 @@ final class PermitPolling: Sendable {
         guard !waiters.isEmpty else { return }
         start(in: session)
         guard session.connectionStatus == .connected else { return }
+
+        let driversByPath = Dictionary(grouping: waiters.map(\.driver), by: \.lockQueue.pathHash)
         // The first waiter watches the whole queue, and shares its listings.
-        let quiet = Dictionary(grouping: waiters.map(\.driver), by: \.lockQueue.pathHash).filter {
-            !previous.listed.contains($0.key) && !$0.value.contains(where: \.isNextInLine)
+        let quiet = driversByPath.filter { hash, drivers in
+            !previous.listed.contains(hash) && !drivers.contains(where: \.isNextInLine)
         }
         state.withLock { $0.changes = previous.changes.filter { quiet[$0.key] != nil } }
         for (hash, drivers) in quiet.shuffled().prefix(Self.maximumChecks) {
@@ -46,7 +49,8 @@ final class PermitPolling: Sendable {
     }
 
     private func check(_ queue: LockQueue, changedSince known: Int64?, in session: Session) {
-        let (services, limit) = (session.services, queue.client.configuration.requestTimeout)
+        let services = session.services
+        let limit = queue.client.configuration.requestTimeout
         session.submit(.exists(queue.path, watch: nil), deadline: .now + limit) { [self] result in
             guard case .success(.stat(let stat)) = result, stat.pzxid != known else { return }
             services.listings.list(queue.path, in: session, within: limit) { [self] result in

@@ -43,7 +43,8 @@ final class SharedVerifications: Sendable {
 
     private func sendNext(in session: Session) {
         var members = state.withLock { state in
-            var (count, size) = (0, 0)
+            var count = 0
+            var size = 0
             for member in state.waiting.prefix(state.memberLimit) {
                 size += member.nodes.reduce(0) { $0 + session.ephemeralSize(of: $1) }
                 if count > 0, size > State.maximumSize { break }
@@ -67,7 +68,8 @@ final class SharedVerifications: Sendable {
     }
 
     private func complete(_ members: [Verification], _ result: RequestResult, in session: Session) {
-        var (finished, result) = (members, result.map { _ in Reply.done })
+        var finished = members
+        var result = result.map { _ in Reply.done }
         var others: [Verification] = []
         if case .failure(var failure) = result, failure.code.isServerResponse, var index = failure.failedOperation {
             for (position, member) in members.enumerated() {

@@ -65,7 +65,8 @@ final class LocalTurn: LeaseHolder {
     /// Ends the turn so that the next one can start.
     func forceRelease(after limit: Duration) {
         withHoldState { $0.isOverdue = true }
-        guard requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
+        let isFirstRelease = requestRelease()
+        guard isFirstRelease, withHoldState(\.bodyStage) != .ended else { return }
         contender.client.reportLimited(
             .error, "a holder exceeded maximumHold during its turn and did not stop; starting the next turn",
             context: logContext,

@@ -47,8 +47,11 @@ extension ProcessTurns {
             maximumHold: Duration?
         ) {
             self.onPosition = onPosition
-            (self.turns, self.maximumHold, isForHolder) = (turns, maximumHold, plan.isForHolder)
-            (limit, returnsGrant) = (plan.onlyIfAvailable ? nil : plan.limit, plan.collector != nil)
+            self.turns = turns
+            self.maximumHold = maximumHold
+            isForHolder = plan.isForHolder
+            limit = plan.onlyIfAvailable ? nil : plan.limit
+            returnsGrant = plan.collector != nil
         }
 
         func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
@@ -206,7 +209,9 @@ extension ProcessTurns {
         if let node = heldNode {
             let owner = Owner.current(
                 label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
-            (timeout.ahead, timeout.holder, timeout.wasBlocked) = (localAhead, Holder(node: node, owner: owner), true)
+            timeout.ahead = localAhead
+            timeout.holder = Holder(node: node, owner: owner)
+            timeout.wasBlocked = true
         } else if let contender = waitingContender {
             let admissionDelay = contender.ticket.reservation?.delay
             timeout.delay = if case .noRoom = admissionDelay { admissionDelay } else { delay ?? admissionDelay }

@@ -58,7 +58,8 @@ extension ProcessTurns {
         }
 
         deinit {
-            let (key, address) = (key, address)
+            let key = key
+            let address = address
             // Another share may have replaced this one in the registry by now.
             ProcessTurns.all.withLock { if $0[key]?.address == address { $0[key] = nil } }
         }

@@ -119,7 +119,8 @@ final class ProcessTurns: Sendable {
         let node = turn.turn.node
         // Never pass an expired lease on to the next turn.
         if let loss = turn.contender.currentLoss(nil) { lost(node, loss) }
-        let (now, needsNewNode) = (now, turn.wasInterrupted && lockQueue.client.behavior.fencesInterruptedTurns)
+        let now = now
+        let needsNewNode = turn.wasInterrupted && lockQueue.client.behavior.fencesInterruptedTurns
         return step { state in
             if needsNewNode { state.machine.revoked(node) }
             if state.holder === turn { state.holder = nil }

@@ -73,7 +73,8 @@ extension CallPlan {
     ) async throws(LockError) -> Value {
         let exemption = exemption ?? ShutdownExemption(for: [path], on: client)
         if exemption.fromService, exemption.fromClient { return try await requests() }
-        let (wakeUp, hasEnded) = (Promise<Void>(), Promise<Void>())
+        let wakeUp = Promise<Void>()
+        let hasEnded = Promise<Void>()
         // A task retains its own result for a moment, which would delay the release of a batch that the caller drops.
         let outcome = Locked<Result<Value, LockError>?>(nil)
         let perform: @Sendable () async -> Void = {

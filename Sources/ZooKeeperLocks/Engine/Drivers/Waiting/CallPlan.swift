@@ -26,19 +26,25 @@ struct CallPlan: Sendable {
     }
 
     /// Creates the plan for a limit of the library's own.
-    init(within limit: Duration?) { (timeout, deadline) = (limit, limit.map { .now + $0.bounded }) }
+    init(within limit: Duration?) {
+        timeout = limit
+        deadline = limit.map { .now + $0.bounded }
+    }
 
     /// The plan for a further step of a call that still occupies its place.
     var withPlace: CallPlan {
         var plan = self
-        (plan.hasPlace, plan.waitsFirst) = (true, false)
+        plan.hasPlace = true
+        plan.waitsFirst = false
         return plan
     }
 
     /// The plan for a call that waits again after its grant was returned. After its timeout, it only tries.
     var afterReturnedGrant: CallPlan {
         var plan = hasExpired ? asTry : self
-        (plan.collector, plan.hasPlace, plan.waitsFirst) = (nil, hasPlace, false)
+        plan.collector = nil
+        plan.hasPlace = hasPlace
+        plan.waitsFirst = false
         return plan
     }
 

@@ -8,7 +8,8 @@ extension LockQueue {
         guard client.behavior.anticipatesCancellations, !configuration.isLongRunning, !configuration.sharesResult else {
             return
         }
-        let (locks, now) = (queues?.paths.map(\.hashValue) ?? [pathHash], Uptime.now)
+        let locks = queues?.paths.map(\.hashValue) ?? [pathHash]
+        let now = Uptime.now
         client.currentSession?.services.cancellations.withLock {
             for lock in locks { $0.record(wait, for: lock, isCancelled: Task.isCancelled, at: now) }
         }
@@ -20,7 +21,8 @@ extension LockQueue {
     {
         services.cancellations.withLock { history in
             guard history.hasPredicted, timeout != .zero else { return nil }
-            let (locks, now) = (queues?.paths.map(\.hashValue) ?? [pathHash], Uptime.now)
+            let locks = queues?.paths.map(\.hashValue) ?? [pathHash]
+            let now = Uptime.now
             return locks.compactMap { history.firstTimeout(for: $0, timeout: timeout, at: now) }.max().map {
                 ($0, now + $0)
             }

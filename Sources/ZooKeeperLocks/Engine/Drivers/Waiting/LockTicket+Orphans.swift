@@ -5,7 +5,8 @@ import _ZooKeeperMutex
 extension LockTicket {
     /// Returns an orphaned znode that would block this contender. An earlier contender left it when its delete failed.
     func blockingOrphan(in services: SessionServices) -> (path: NodePath, name: String)? {
-        let (orphans, policy) = (services.leftovers.state.withLock { $0.nodes.orphans }, lockQueue.policy)
+        let orphans = services.leftovers.state.withLock { $0.nodes.orphans }
+        let policy = lockQueue.policy
         guard !orphans.isEmpty else { return nil }
         for path in queues?.paths ?? [lockQueue.path] {
             let contenders = (orphans[path] ?? []).compactMap { ContenderName($0) }

@@ -12,7 +12,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
         let stripes: (path: NodePath, layout: StripeLayout)?
 
         init(_ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?) {
-            (self.paths, self.stripes) = (paths, stripes)
+            self.paths = paths
+            self.stripes = stripes
         }
     }
 
@@ -61,7 +62,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
             State(
                 depth: plan.caller.depth, mayMakeTwoAttempts: previous == nil,
                 crowdedWait: previous.map { .init(start: $0.end - $0.length) }))
-        (self.lockQueue, self.queues, self.observed) = (lockQueue, queues, observed)
+        self.lockQueue = lockQueue
+        self.queues = queues
+        self.observed = observed
         self.plan = consume plan
         self.onPosition = onPosition
     }
@@ -90,7 +93,10 @@ final class LockTicket: CallWait, AdmissionWaiter {
     /// Builds the contender that the tasks of a process share. No task waits for this ticket.
     func sharedContender(onReport: @escaping @Sendable (Contender.Report) -> Void) -> Contender {
         let contender = Contender(self, driver: QueueDriver(self, takesTurns: true), onReport: onReport)
-        state.withLock { ($0.contender, $0.mayMakeTwoAttempts) = (contender, false) }
+        state.withLock {
+            $0.contender = contender
+            $0.mayMakeTwoAttempts = false
+        }
         return contender
     }
 
@@ -127,9 +133,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
                 let first = lockQueue.firstAttempt(in: queues, timeout: plan.timeout, services)
             {
                 hasFirstAttempt.store(true, ordering: .releasing)
-                (state.deadline.firstAttempt, demand.timeout, demand.avoidsLongQueue) = (
-                    first, first, lockQueue.policy.claim != .read
-                )
+                state.deadline.firstAttempt = first
+                demand.timeout = first
+                demand.avoidsLongQueue = lockQueue.policy.claim != .read
             }
             let (reservation, start) = services.admission.request(demand, for: self, in: session)
             state.reservation = reservation
@@ -147,7 +153,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
             avoidsLongQueue: plan.limit != nil && client.behavior.avoidsLongQueues && lockQueue.policy.claim != .read,
             sharesResult: lockQueue.configuration.sharesResult,
             bytes: 0, timeout: plan.limit, caller: plan.caller)
-        let (count, nameLength) = (queues?.paths.count ?? 1, ContenderName.maximumLength(for: lockQueue.policy.claim))
+        let count = queues?.paths.count ?? 1
+        let nameLength = ContenderName.maximumLength(for: lockQueue.policy.claim)
         for queue in 0..<count {
             demand.locks.add(queues?.paths[queue].hashValue ?? lockQueue.pathHash)
             demand.bytes += session.ephemeralSize(of: queues?.paths[queue] ?? lockQueue.path) + 1 + nameLength
@@ -200,7 +207,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
                 let own = queues == nil ? SequenceNumber(ofName: name) : nil
                 state.crowdedWait = .init(start: start, numbers: own.map { (view.head.sequence.rawValue, $0.rawValue) })
             }
-            if let wait = state.crowdedWait, wait.holders.count < queues?.paths.count ?? 1 {
+            if let wait = state.crowdedWait, wait.holders.count < (queues?.paths.count ?? 1) {
                 state.crowdedWait?.holders.append(view.head.string.hashValue)
             }
             return state.reservation

@@ -23,7 +23,10 @@ final class WaitingPlace: Sendable {
     private let places: Places
     private let locks: InlineBag<Int>
 
-    private init(_ places: Places, _ locks: InlineBag<Int>) { (self.places, self.locks) = (places, locks) }
+    private init(_ places: Places, _ locks: InlineBag<Int>) {
+        self.places = places
+        self.locks = locks
+    }
 
     private static func places(of client: ZooKeeperClient, hasTimeout: Bool = true) -> Places? {
         client.behavior.waitingLimit(hasTimeout: hasTimeout).map { count in
@@ -51,18 +54,24 @@ final class WaitingPlace: Sendable {
             // Readers count as another lock, because a crowd of them would otherwise get every writer rejected.
             locks.add(isReader ? ~path.hashValue : path.hashValue)
         }
-        var (path, detail) = (path, places.clientIsFull)
+        var path = path
+        var detail = places.clientIsFull
         switch places.limit.withLock({ $0.enter(locks, depth: depth, isLongRunning: isLongRunning) }) {
         case .accepted: return WaitingPlace(places, locks)
         case .exempt: return nil
         case .clientIsFull: places.lastFull.withLock { $0 = .now }
-        case .lockIsFull(let lock): (path, detail) = (paths?.first { $0.hashValue == lock } ?? path, places.lockIsFull)
+        case .lockIsFull(let lock):
+            path = paths?.first { $0.hashValue == lock } ?? path
+            detail = places.lockIsFull
         }
         // A worker that is being stopped must get the same error as without the limit.
         if Task.isCancelled { throw .cancelled(path) }
         if client.isShuttingDown || ServiceShutdown.hasBegun { throw .shuttingDown(path, operation: operation) }
         var error = ZooKeeperError(.tooManyWaitingCalls, operation: operation, path: path, detail: detail)
-        if client.hasRecentOutage { (error.diagnosis, error.detail) = (.outage, Timeout.outageLimitDetail) }
+        if client.hasRecentOutage {
+            error.diagnosis = .outage
+            error.detail = Timeout.outageLimitDetail
+        }
         throw .session(error)
     }
 

@@ -6,22 +6,26 @@ extension ZooKeeperClient {
     /// - Parameter isFirst: Whether the element is the current value, which a shutdown lets the servers deliver.
     /// - Parameter next: Must return `nil` when it is cancelled.
     func observe<State: Sendable, Element: Sendable, Failure>(
-        _ path: NodePath, _ state: inout State, isFirst: Bool, isolation: isolated (any Actor)? = #isolation,
+        _ path: NodePath, _ cursor: inout State, isFirst: Bool, isolation: isolated (any Actor)? = #isolation,
         _ next: @escaping @Sendable (inout State) async throws(Failure) -> Element?
     ) async throws(Failure) -> Element? {
-        guard behavior.endsSequencesAtShutdown else { return try await next(&state) }
+        guard behavior.endsSequencesAtShutdown else { return try await next(&cursor) }
         let exemption = ShutdownExemption(for: [path], on: self)
         if !isFirst, exemption.endsWait(on: self) { return nil }
+
         let step = try? await CallPlan.endingAtShutdown(of: self, on: path, immediately: !isFirst, exemption: exemption)
         {
-            [state] () async throws(LockError) -> (State, Result<Element?, Failure>) in
-            var state = state
-            let result = await Result { () async throws(Failure) in try await next(&state) }
-            return (state, result)
+            [cursor] () async throws(LockError) -> (State, Result<Element?, Failure>) in
+            var advanced = cursor
+            let result = await Result { () async throws(Failure) in try await next(&advanced) }
+            return (advanced, result)
         }
-        // The client may have closed before the wait noticed its shutdown.
-        guard let step, isFirst && self.state != .closed || !exemption.endsWait(on: self) else { return nil }
-        state = step.0
-        return try step.1.get()
+        guard let (advanced, result) = step else { return nil }
+
+        // The current value is delivered during a shutdown, unless the client closed before the wait noticed that.
+        let outlastsShutdown = isFirst && state != .closed
+        if !outlastsShutdown, exemption.endsWait(on: self) { return nil }
+        cursor = advanced
+        return try result.get()
     }
 }

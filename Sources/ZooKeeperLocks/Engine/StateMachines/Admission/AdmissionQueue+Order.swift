@@ -52,7 +52,10 @@ extension AdmissionQueue {
     /// Puts a queued call in the line of `lock`, or else among the candidates.
     mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, wakesNext: Bool = true) {
         guard let call = calls[ticket] else { return }
-        calls.change(ticket) { ($0.moves, $0.awaitedLock) = ($0.moves + 1, lock ?? $0.awaitedLock) }
+        calls.change(ticket) {
+            $0.moves += 1
+            $0.awaitedLock = lock ?? $0.awaitedLock
+        }
         let place = Place(arrival: call.arrival, moves: call.moves + 1, group: call.group, ticket: ticket)
         if let lock {
             lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place)

@@ -41,7 +41,9 @@ extension AdmissionQueue {
             // The calls of a burst arrive before the first of them has found the lock held.
             ahead = max(ahead, contenders(aheadOf: call))
         }
-        return ahead > 0 ? .contenders(ahead) : call.arrival != 0 || queuedCount > 0 ? .backlog : nil
+        if ahead > 0 { return .contenders(ahead) }
+        let hasBacklog = call.arrival != 0 || queuedCount > 0
+        return hasBacklog ? .backlog : nil
     }
 
     /// Returns how many admitted calls show that `call` would have to wait for one of its locks.

@@ -8,7 +8,7 @@ import ZooKeeper
 extension AdmissionQueue {
     enum Rule: CaseIterable { case rotation, reserve, busyLocks, lockOrder, waiterLimit, passingLimit, lateCalls }
 
-    enum Obstacle: Hashable { case room, lock(Int) }
+    enum Obstacle: Hashable { case noRoom, lock(Int) }
 
     mutating func obstacle(for call: Call, _ conditions: AdmissionConditions) -> Obstacle? {
         let hasRoom = hasRoom(for: call, conditions)
@@ -18,7 +18,7 @@ extension AdmissionQueue {
         {
             return .lock(lock)
         }
-        return hasRoom ? nil : .room
+        return hasRoom ? nil : .noRoom
     }
 
     /// A call that would wait for a *busy* lock anyway stays in the client if other calls need what it would take.
@@ -27,18 +27,20 @@ extension AdmissionQueue {
         let isBusy = call.demand.kind == .exclusive ? lock.count > 0 : lock.exclusive + lock.waiters > 0
         for head in heads(awaiting: id) where head.arrival < call.arrival && removedRule != .lockOrder {
             let isWriter = calls[head.ticket]?.demand.kind == .exclusive
-            if isBusy || head.group == call.group || isWriter && lock.count > 0 { return true }
+            if isBusy || head.group == call.group || (isWriter && lock.count > 0) { return true }
         }
         guard isBusy, removedRule != .busyLocks else { return false }
         // The holder may need the reserve.
         if call.level > 0, room(after: call.demand.bytes, conditions.countedBytes) < reserve(atLevel: 0) { return true }
         // A multi-lock waits for only one of its queues to shorten, because they may never all be short at once.
-        guard lock.waiters > 0, id == call.awaitedLock ?? id, removedRule != .waiterLimit else { return false }
+        guard lock.waiters > 0, id == (call.awaitedLock ?? id), removedRule != .waiterLimit else { return false }
         // A waiter sets up to three watches. Holders can do without theirs, so 1/16 is always left to waiters.
         let lacksWatches =
             conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
             && 3 * waitingBytes >= Session.watchBudget / 16
-        if lacksWatches || call.demand.sharesResult || waitingBytes >= limit / 2 || passes(call) { return true }
+        if lacksWatches || call.demand.sharesResult || waitingBytes >= limit / 2 || overtakesShortage(call) {
+            return true
+        }
         if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.exclusive + lock.blocked > 0 {
             return true
         }
@@ -60,8 +62,8 @@ extension AdmissionQueue {
         // Outer calls also get that much if nested calls fill the session, as those of a leader can.
         let outerBytes = bytesByLevel[0] + conditions.countedBytes + call.demand.bytes
         if call.level == 0, outerBytes <= limit / 64, free >= limit / 64, bytesByLevel[1] > 0 { return true }
-        if passes(call), passedBytes + call.demand.bytes > shortage?.allowance ?? 0 { return false }
-        let ignored = call.level == 0 && !passes(call) ? passedBytes : 0
+        if overtakesShortage(call), passedBytes + call.demand.bytes > (shortage?.allowance ?? 0) { return false }
+        let ignored = call.level == 0 && !overtakesShortage(call) ? passedBytes : 0
         if free + ignored >= reserve(atLevel: call.level) { return free >= 0 }
         // One call at a time may exceed the share of its level, which may be too small for it.
         let batches = call.demand.kind == .claim && call.level == 0 ? conditions.countedBytes : 0
@@ -74,7 +76,7 @@ extension AdmissionQueue {
         return (place, level, level > 0 ? 0 : min(limit / 64, limit - call.demand.bytes - call.demand.caller.heldBytes))
     }
 
-    func passes(_ call: Call) -> Bool {
+    func overtakesShortage(_ call: Call) -> Bool {
         guard let shortage, removedRule != .passingLimit else { return false }
         return call.demand.waits && call.level <= shortage.level && call.arrival != shortage.place.arrival
     }
@@ -82,7 +84,8 @@ extension AdmissionQueue {
     /// Returns whether the call would probably expire before its grant. It then goes to the back of the queue, once.
     func isLate(_ call: Call, _ conditions: AdmissionConditions) -> Bool {
         guard let timeout = call.demand.timeout, !call.isLate, removedRule != .lateCalls else { return false }
-        let (remaining, needed) = (timeout.end - conditions.now, entryDuration + schedulingDelay)
+        let remaining = timeout.end - conditions.now
+        let needed = entryDuration + schedulingDelay
         // Under overload, delays vary too much to predict, and there are enough calls with more time left.
         if let overloadEnd, conditions.now < overloadEnd, remaining * 4 < timeout.length { return true }
         return remaining + remaining < timeout.length && remaining < needed + needed

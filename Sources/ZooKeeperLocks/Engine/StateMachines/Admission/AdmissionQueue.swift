@@ -100,43 +100,63 @@ struct AdmissionQueue<Waiter> {
     }
 
     private mutating func enqueue(_ call: consuming Call) -> Ticket {
-        (lastNumber, queuedCount) = (lastNumber + 1, queuedCount + 1)
+        lastNumber += 1
+        queuedCount += 1
         call.contendersAhead = contenders(aheadOf: call)
         call.arrival = lastNumber + (call.demand.goesFirst ? .min : 0)
-        let (arrival, group, parent) = (call.arrival, call.group, call.parentLine)
+        let arrival = call.arrival
+        let group = call.group
+        let parent = call.parentLine
         let ticket = calls.insert(consume call)
         lines.addCandidate(Place(arrival: arrival, moves: 0, group: group, ticket: ticket), parent: parent)
         return ticket
     }
 
-    /// Decides on one queued call, which may only have moved. Returns `nil` if no call can proceed.
+    /// Admits, rejects or requeues one queued call. Returns `nil` if no call can proceed.
     mutating func next(_ conditions: AdmissionConditions) -> (waiter: Waiter, verdict: Verdict)? {
         guard queuedCount > 0, isOpen(conditions) else { return nil }
         for place in candidates() {
             let ticket = place.ticket
             guard var call = calls[ticket], let waiter = call.waiter else { continue }
             switch obstacle(for: call, conditions) {
-            case .room where call.demand.waits:
-                shortage = shortage ?? shortage(of: call, at: place)
+            case .noRoom where call.demand.waits:
+                if shortage == nil { shortage = shortage(of: call, at: place) }
                 continue
-            case .room: return remove(ticket, conditions).map { ($0, .noRoom) }
-            case .lock(let lock): move(ticket, toLineOf: lock)
+            case .noRoom:
+                return remove(ticket, conditions).map { ($0, .noRoom) }
+            case .lock(let lock):
+                move(ticket, toLineOf: lock)
+                return (waiter, .queued)
             case nil where isLate(call, conditions):
-                lastNumber += 1
-                calls.change(ticket) { [lastNumber] in ($0.arrival, $0.isLate) = (lastNumber, true) }
-                move(ticket)
+                requeueAsLate(ticket)
+                return (waiter, .queued)
             case nil:
-                (call.waiter, call.since, call.hasPassed) = (nil, conditions.now, passes(call))
-                if call.hasPassed { passedBytes += call.demand.bytes }
-                lines.turn += 1
-                count(&call, as: .entering, conditions)
-                calls[ticket] = call
-                dequeue(call, ticket)
+                admitQueued(&call, ticket, conditions)
                 return (waiter, .admitted)
             }
-            return (waiter, .queued)
         }
         return nil
+    }
+
+    private mutating func requeueAsLate(_ ticket: Ticket) {
+        lastNumber += 1
+        calls.change(ticket) { [lastNumber] call in
+            call.arrival = lastNumber
+            call.isLate = true
+        }
+        move(ticket)
+    }
+
+    private mutating func admitQueued(_ call: inout Call, _ ticket: Ticket, _ conditions: AdmissionConditions) {
+        call.hasPassed = overtakesShortage(call)
+        call.waiter = nil
+        call.since = conditions.now
+        if call.hasPassed { passedBytes += call.demand.bytes }
+
+        lines.turn += 1
+        count(&call, as: .entering, conditions)
+        calls[ticket] = call
+        dequeue(call, ticket)
     }
 
     /// Treats a queued call as nested at least this deeply, because a nested call now depends on it.
@@ -168,7 +188,8 @@ struct AdmissionQueue<Waiter> {
     /// - Returns: The number of bytes taken from the reservation, or `nil` if there is not enough room.
     mutating func draw(_ bytes: Int, from ticket: Ticket, countedBytes: Int) -> Int? {
         guard let call = calls[ticket], call.stage == .entering else { return nil }
-        let (drawn, reserve) = (min(bytes, call.demand.bytes - call.drawnBytes), reserve(atLevel: call.level))
+        let drawn = min(bytes, call.demand.bytes - call.drawnBytes)
+        let reserve = reserve(atLevel: call.level)
         guard drawn == bytes || room(after: bytes - drawn, countedBytes) >= reserve else { return nil }
         calls.change(ticket) { $0.drawnBytes += drawn }
         reservedBytes -= drawn
@@ -177,9 +198,17 @@ struct AdmissionQueue<Waiter> {
 
     /// Changes the stage of a call, and every count that depends on it.
     private mutating func count(_ call: inout Call, as stage: Stage, _ conditions: AdmissionConditions) {
-        let (old, bytes, timeout) = (call.stage, call.demand.bytes, call.demand.timeout)
-        func change(upTo last: Stage) -> Int { (stage <= last ? 1 : 0) - (old != .queued && old <= last ? 1 : 0) }
-        let (entering, waiting, admitted) = (change(upTo: .entering), change(upTo: .waiting), change(upTo: .settled))
+        let old = call.stage
+        let bytes = call.demand.bytes
+        let timeout = call.demand.timeout
+        func change(upTo last: Stage) -> Int {
+            let newCount = stage <= last ? 1 : 0
+            let oldCount = old != .queued && old <= last ? 1 : 0
+            return newCount - oldCount
+        }
+        let entering = change(upTo: .entering)
+        let waiting = change(upTo: .waiting)
+        let admitted = change(upTo: .settled)
         call.stage = stage
         reservedBytes += admitted * (bytes - call.drawnBytes)
         bytesByLevel[call.level] += admitted * bytes
@@ -189,18 +218,25 @@ struct AdmissionQueue<Waiter> {
             if queuedCount > 0 { entryDuration = min(conditions.now - call.since, .milliseconds(500)) }
         }
         guard call.demand.kind != .claim else { return }
-        (enteringBytes, waitingBytes) = (enteringBytes + entering * bytes, waitingBytes + waiting * bytes)
-        let (isExclusive, avoidsLongQueue) = (call.demand.kind == .exclusive, call.demand.avoidsLongQueue)
+        enteringBytes += entering * bytes
+        waitingBytes += waiting * bytes
+        let isExclusive = call.demand.kind == .exclusive
+        let avoidsLongQueue = call.demand.avoidsLongQueue
         let expired = timeout.flatMap { waiting < 0 && $0.end <= conditions.now ? $0.length : nil }
         let longQueueLength = longQueueLength
         func update(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
             var lock = entry ?? Contenders()
-            (lock.count, lock.waiters) = (lock.count + admitted, lock.waiters + waiting)
+            lock.count += admitted
+            lock.waiters += waiting
             lock.blocked += waiting - entering
             if isExclusive { lock.exclusive += admitted }
             // A queue that the calls keep from growing counts as long until half of it has left.
             let isLong = lock.waiters >= longQueueLength / (avoidsLongQueue && hasLine ? 2 : 1)
-            lock.expiredTimeout = isLong ? expired ?? lock.expiredTimeout : hasLine ? lock.expiredTimeout : nil
+            if isLong {
+                lock.expiredTimeout = expired ?? lock.expiredTimeout
+            } else if !hasLine {
+                lock.expiredTimeout = nil
+            }
             entry = lock.count > 0 || lock.expiredTimeout != nil ? lock : nil
             return hasLine && !isLong
         }

@@ -34,7 +34,8 @@ struct EntryWindow {
         }
         let baseline = min(self.baseline ?? latency, latency)
         self.baseline = baseline
-        let (load, step) = ((latency - baseline) * 48, min(Double(weight), size))
+        let load = (latency - baseline) * 48
+        let step = min(Double(weight), size)
         let limit = min(conditions.sessionTimeout, timeout.map { $0 * 6 } ?? conditions.sessionTimeout)
         if load > limit {
             size = max(Self.minimumSize, size - step / 2)

@@ -24,7 +24,7 @@ struct WaitLimit {
     mutating func enter(_ locks: InlineBag<Int>, depth: Int, isLongRunning: Bool) -> Verdict {
         if depth > 0 || isLongRunning, removedRule != .exemption { return .exempt }
         guard freePlaces > 0 else { return .clientIsFull }
-        if removedRule != .lockShare, let lock = locks.first(where: { callsByLock[$0] ?? 0 >= freePlaces }) {
+        if removedRule != .lockShare, let lock = locks.first(where: { callsByLock[$0, default: 0] >= freePlaces }) {
             return .lockIsFull(lock)
         }
         freePlaces -= 1

@@ -38,9 +38,15 @@ final class QueueWrite: Sendable {
 
     /// - Parameter protection: The protection of an entry that does not create its path.
     init(path: NodePath, kind: Kind, protection: ReplayProtection = .none) {
-        (self.path, self.kind) = (path, kind)
-        (isEntry, createsPath) =
-            if case .enter(_, _, _, let createsPath) = kind { (true, createsPath) } else { (false, false) }
+        self.path = path
+        self.kind = kind
+        if case .enter(_, _, _, let createsPath) = kind {
+            isEntry = true
+            self.createsPath = createsPath
+        } else {
+            isEntry = false
+            createsPath = false
+        }
         self.protection = createsPath ? .asFirstChild : protection
         operationCount = (createsPath ? 2 : 1) + 2 * self.protection.placeholderCount
     }
@@ -131,7 +137,8 @@ final class QueueWrite: Sendable {
     /// Interprets the response to ``transaction(_:)``, or returns `nil` if the response does not match it.
     static func outcomes(of writes: [QueueWrite], _ reply: Reply) -> [Outcome]? {
         guard case .committed(let results) = reply else { return nil }
-        var (end, zxid) = (0, Int64?.none)
+        var end = 0
+        var zxid = Int64?.none
         if case .set(let stat)? = results.dropLast().last { zxid = stat.mzxid }
         var outcomes: [Outcome] = []
         outcomes.reserveCapacity(writes.count)
@@ -142,7 +149,8 @@ final class QueueWrite: Sendable {
                 guard case .set(let stat)? = results.dropFirst(end + (write.createsPath ? 2 : 1)).first else {
                     return nil
                 }
-                (end, zxid) = (end + 1, stat.mzxid)
+                end += 1
+                zxid = stat.mzxid
             }
             end += write.operationCount
             guard end <= results.count else { return nil }
@@ -200,9 +208,10 @@ struct JointEntry: Sendable {
         guard writes.count > 1 else { return writes[0].outcome(of: result).map { [$0] } }
         return result.mapError { failure in
             let operation = request.operation(at: failure.failedOperation)
-            let queue =
-                writes.firstIndex { $0.path == operation?.path.parent || createsPaths && $0.path == operation?.path }
-                ?? 0
+            let failedQueue = writes.firstIndex { write in
+                write.path == operation?.path.parent || (createsPaths && write.path == operation?.path)
+            }
+            let queue = failedQueue ?? 0
             var failure = writes[queue].explain(failure, of: operation)
             if failure != .wrongPrediction, failure != .deniedPlaceholder { failure.failedOperation = queue }
             return failure

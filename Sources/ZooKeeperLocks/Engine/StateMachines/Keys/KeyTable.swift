@@ -101,7 +101,8 @@ struct KeyTable: Sendable {
     /// - Returns: The key, and whether its path is expected to exist when the contender's entry reaches the server.
     mutating func join(_ path: NodePath, hash: Int? = nil) -> (id: KeyID, expectsPath: Bool) {
         // Most keys are new, so assume that and search the dictionary only once.
-        let (hash, spare) = (hash ?? path.hashValue, free.last ?? KeyID(index: keys.count))
+        let hash = hash ?? path.hashValue
+        let spare = free.last ?? KeyID(index: keys.count)
         guard let id = ids.updateValue(spare, forKey: hash) else {
             let key = Key(path: path, hash: hash, contenders: 1)
             if free.popLast() == nil { keys.append(key) } else { keys[spare.index] = key }
@@ -111,7 +112,8 @@ struct KeyTable: Sendable {
         let key = keys[id.index]
         keys[id.index].contenders += 1
         let isKept = key.keptUntil != nil && !key.foundNewPath
-        return (id, key.contenders > 0 || key.cleanupsInFlight == 0 && (isKept || !contended.contains(path)))
+        if key.contenders > 0 { return (id, true) }
+        return (id, key.cleanupsInFlight == 0 && (isKept || !contended.contains(path)))
     }
 
     mutating func recordPathCreated(_ id: KeyID) {
@@ -129,7 +131,8 @@ struct KeyTable: Sendable {
     /// Records the result of an entry that predicted its number. `nextNumber` is `nil` if the prediction was wrong.
     mutating func recordEntry(into path: NodePath, foundNewPath: Bool, nextNumber: Int32?) {
         guard let id = ids[path.hashValue] else { return }
-        (keys[id.index].foundNewPath, keys[id.index].nextNumber) = (foundNewPath, nil)
+        keys[id.index].foundNewPath = foundNewPath
+        keys[id.index].nextNumber = nil
         guard let nextNumber, nextNumber < Self.maximumPredictedNumber, keys[id.index].contenders == 1 else { return }
         keys[id.index].nextNumber = nextNumber
     }
@@ -146,7 +149,10 @@ struct KeyTable: Sendable {
     /// Records that a contender has left the queue.
     mutating func leave(_ id: KeyID, hasWaited: Bool, at now: @autoclosure () -> Uptime? = nil) -> Departure {
         keys[id.index].contenders -= 1
-        if hasWaited { (keys[id.index].needsInspection, keys[id.index].foundNewPath) = (true, false) }
+        if hasWaited {
+            keys[id.index].needsInspection = true
+            keys[id.index].foundNewPath = false
+        }
         if hasWaited || keys[id.index].keptUntil != nil { keys[id.index].keptUntil = now().map { $0 + Self.retention } }
         guard keys[id.index].contenders == 0, !keys[id.index].isListedAsUnused else { return .nothing }
         keys[id.index].isListedAsUnused = true

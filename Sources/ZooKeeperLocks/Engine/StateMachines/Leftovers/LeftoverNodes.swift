@@ -30,7 +30,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
 
         var request: Request {
             switch self {
-            case .flush: .commit([.check(.root, version: nil)])
+            case .flush: .emptyWrite
             case .list(let parent): .children(parent, watch: nil)
             case .delete(let removal): .delete(removal.node, version: nil)
             case .exists(let removal): .exists(removal.node, watch: nil)
@@ -114,10 +114,18 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         case .response(.delete(let removal), let result), .response(.exists(let removal), let result):
             deleted(removal, result.map { _ in })
         case .sessionEnded(let code):
-            (end, requests, history, due, unlisted, orphans) = (RequestFailure(code), [:], [], [], [], [:])
+            end = RequestFailure(code)
+            requests = [:]
+            history = []
+            due = []
+            unlisted = []
+            orphans = [:]
             retryDeletes()
         }
-        if !requests.isEmpty || !orphans.isEmpty, !exchange(&hasTimer, with: true) { actions.append(.startTimer) }
+        if !requests.isEmpty || !orphans.isEmpty, !hasTimer {
+            hasTimer = true
+            actions.append(.startTimer)
+        }
         defer { actions = [] }
         return actions
     }
@@ -143,7 +151,8 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     }
 
     private mutating func deleted(_ removal: Removal, _ result: Result<Void, RequestFailure>) {
-        let (parent, name) = (removal.node.parent ?? .root, String(removal.node.name))
+        let parent = removal.node.parent ?? .root
+        let name = String(removal.node.name)
         let isOrphan = orphans[parent]?.contains(name) == true
         switch result {
         case .failure(let failure) where failure.mayBeRetried && end == nil && !isOrphan:
@@ -163,7 +172,8 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     // MARK: Finding late znodes
 
     private mutating func remember(_ path: NodePath, _ context: Context, _ deletes: Bool) {
-        let (parent, name) = (path.parent ?? .root, String(path.name))
+        let parent = path.parent ?? .root
+        let name = String(path.name)
         requests[parent, default: [:]][name] = (context, deletes)
         history.append((parent, name))
         due.insert(parent)
@@ -186,7 +196,9 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     private mutating func search() {
         guard !requests.isEmpty else { return }
         if searchCount == 0 {
-            (searchCount, unlisted, due) = (1, due.sorted { $0.string < $1.string }, [])
+            searchCount = 1
+            unlisted = due.sorted { $0.string < $1.string }
+            due = []
             actions.append(.send(.flush))
         }
     }

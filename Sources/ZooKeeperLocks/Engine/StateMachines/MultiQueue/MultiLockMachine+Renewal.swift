@@ -25,7 +25,8 @@ extension MultiLockMachine {
         for (queue, listed) in listings.listed.received.enumerated() {
             if let end = try? listed?.get().end { lastKnownPosition = (queue, end) }
         }
-        (expectsEmptyQueue, attempts) = (false, 0)
+        expectsEmptyQueue = false
+        attempts = 0
         retryLater(.enter)
     }
 

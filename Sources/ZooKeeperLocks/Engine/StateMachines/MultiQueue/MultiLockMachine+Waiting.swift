@@ -9,8 +9,12 @@ extension MultiLockMachine {
 
     mutating func resetQueues() {
         lastQueueStep = max(lastQueueStep, queues.map(\.step).max() ?? 0)
-        (queues, nodeNames, heads) = ([], [], [])
-        (distantQueues, failedQueue, hasLostPosition) = ([], nil, false)
+        queues = []
+        nodeNames = []
+        heads = []
+        distantQueues = []
+        failedQueue = nil
+        hasLostPosition = false
         revocation = nil
     }
 
@@ -21,6 +25,7 @@ extension MultiLockMachine {
         self.czxid = czxid
         exhaustedQueue = names.firstIndex { SequenceNumber(ofName: $0)?.mayRepeat == true }
         guard exhaustedQueue == nil else { return leave(nodes(named: names), isReturning: true) }
+
         resetQueues()
         transition(to: .waiting)
         nodeNames = names
@@ -30,9 +35,11 @@ extension MultiLockMachine {
             // Start above all earlier step numbers, so that responses meant for previous machines are ignored.
             machine.step = lastQueueStep + 1
             // The entry's temporary znode uses up a number of the first queue, and its placeholders one of each key.
-            if queue == 0 && count > 1 || policy.pathIsTemporary { machine.numbersPerEntry = 2 }
+            let hasTemporaryNode = queue == 0 && count > 1
+            if hasTemporaryNode || policy.pathIsTemporary { machine.numbersPerEntry = 2 }
             queues.append(machine)
         }
+
         for (queue, name) in names.enumerated() {
             let own = QueueMachine.OwnNode(name: name, czxid: czxid)
             deliver(.nodeAssigned(own, uuid: uuid, isConnected: isConnected, listed[queue]), to: queue)
@@ -87,6 +94,7 @@ extension MultiLockMachine {
                 break
             }
         }
+
         if queues[queue].heartbeatNode == nil { distantQueues.insert(queue) } else { distantQueues.remove(queue) }
         if queues[queue].exitReason != nil { failedQueue = min(queue, failedQueue ?? queue) }
         if queues[queue].hasWaited { contendedQueues.insert(queue) }
@@ -109,6 +117,7 @@ extension MultiLockMachine {
         }
         // A znode is missing. Find the remaining znodes, delete them and enter all queues again.
         if hasLostPosition { return begin(.recover) }
+
         guard case .waiting = phase, heads.count == count else { return }
         // In queues where the contender became the head earlier, its znode must be watched in the current connection.
         // Otherwise the znode could have been deleted unnoticed.
@@ -157,7 +166,8 @@ extension MultiLockMachine {
     }
 
     mutating func sessionEnded(_ code: ZooKeeperError.Code) {
-        (isConnected, contendedQueues) = (false, [])
+        isConnected = false
+        contendedQueues = []
         pendingDeletes = []
         let before = phase
         switch before {
@@ -171,7 +181,7 @@ extension MultiLockMachine {
         case _ where exitReason != nil:
             finish()
         // See the explanation in ``QueueMachine/sessionEnded(_:)``.
-        case _ where code == .sessionExpired || code == .authenticationFailed && isInQueues:
+        case _ where code == .sessionExpired || (code == .authenticationFailed && isInQueues):
             // All positions are lost. The contender enters all queues together in the next session.
             resetQueues()
             transition(to: .betweenSessions)
@@ -222,100 +232,5 @@ extension QueueMachine {
     fileprivate var watchesOwnNode: Bool {
         guard case .held(let own, _) = phase else { return false }
         return watches[own.name] == .set
-    }
-}
-
-// MARK: - Leaving the queues
-
-/// Handles leaving all queues. The contender deletes only its own znodes, in one transaction. If that fails,
-/// for example because one is already missing, ``LeftoverNodes`` deletes them separately.
-extension MultiLockMachine {
-    mutating func giveUp(_ reason: QueueMachine.ExitReason) {
-        guard exitReason == nil else { return }
-        switch phase {
-        case .held, .leaving(isReturning: false), .ended:
-            return
-        case .waiting, .verifying, .awaitingRetry(.verify), .delayed(.verify):
-            exitReason = reason
-            leave(nodes)
-        case .readingCzxid(let names, _):
-            exitReason = reason
-            leave(nodes(named: names))
-        case .idle, .betweenSessions, .creatingParents, .awaitingRenewal, .awaitingRetry(.enter),
-            .awaitingRetry(.createParents),
-            .delayed:
-            exitReason = reason
-            finish()
-        case .entering, .recovering, .awaitingRetry(.recover), .leaving(isReturning: true):
-            // Znodes may exist, but that is not known until the response arrives.
-            exitReason = reason
-            if !isConnected { reportExit() }
-        }
-    }
-
-    mutating func release() {
-        guard case .held(let isLost) = phase else { return }
-        exitReason = .released
-        let nodes = nodes
-        guard !isLost else { return leave(nodes) }
-        for node in nodes {
-            actions.append(.inQueue(node.queue, .yield(QueueMachine.OwnNode(name: node.name, czxid: czxid))))
-        }
-        var recording: [Int: Int32] = [:]
-        for queue in queues.indices { if let version = queues[queue].lastHeadVersion { recording[queue] = version } }
-        leave(nodes, recording: recording)
-    }
-
-    mutating func leave(_ nodes: [Node], recording: [Int: Int32] = [:], isReturning: Bool = false) {
-        recordPosition()
-        let first = queues.indices.filter { queues[$0].firstNode != nil }
-        resetQueues()
-        transition(to: .leaving(isReturning: isReturning))
-        guard !nodes.isEmpty else { return finishIfClean() }
-        pendingDeletes = Set(nodes)
-        actions.append(.removeAll(nodes, recording: recording, first: first))
-        if !isConnected { reportExit() }
-    }
-
-    /// Records the contender's position, to report to a caller that does not get the lock.
-    private mutating func recordPosition() {
-        guard let queue = exitQueue ?? queues.indices.first(where: { !heads.contains($0) }),
-            queues.indices.contains(queue), let ahead = queues[queue].lastKnownPosition
-        else { return }
-        lastKnownPosition = (queue, ahead)
-    }
-
-    // MARK: Deleting znodes
-
-    mutating func removedAll(_ result: Result<Void, RequestFailure>) {
-        guard case .leaving = phase else { return }
-        if case .success = result { pendingDeletes = [] }
-        actions += pendingDeletes.sorted { ($0.queue, $0.name) < ($1.queue, $1.name) }.map(Action.discard)
-        finishIfClean()
-    }
-
-    mutating func removed(_ node: Node) {
-        if pendingDeletes.remove(node) != nil { finishIfClean() }
-    }
-
-    private mutating func finishIfClean() {
-        guard case .leaving(let isReturning) = phase, pendingDeletes.isEmpty else { return }
-        isReturning && exitReason == nil ? reenter() : finish()
-    }
-
-    // MARK: End
-
-    mutating func finish() {
-        recordPosition()
-        resetQueues()
-        reportExit()
-        transition(to: .ended)
-        actions.append(.end)
-    }
-
-    mutating func reportExit() {
-        guard let reason = exitReason, !hasReportedExit else { return }
-        hasReportedExit = true
-        actions.append(.reportExit(reason, queue: exitQueue ?? lastKnownPosition?.queue, lastKnownPosition?.ahead))
     }
 }

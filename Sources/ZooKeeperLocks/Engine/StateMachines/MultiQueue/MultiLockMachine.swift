@@ -271,7 +271,8 @@ struct MultiLockMachine: Sendable {
         switch next {
         case .enter:
             resetQueues()
-            (isCreateUnresolved, exhaustedQueue) = (false, nil)
+            isCreateUnresolved = false
+            exhaustedQueue = nil
             transition(to: .entering(created: nil, emptyListings))
             actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             requestListings()

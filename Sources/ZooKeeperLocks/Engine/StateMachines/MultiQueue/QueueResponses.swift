@@ -5,8 +5,15 @@ struct QueueResponses<Value: Sendable>: Sendable {
     private(set) var received: [Result<Value, RequestFailure>?]
     private var missingCount: Int
 
-    init(count: Int) { (received, missingCount) = (Array(repeating: nil, count: count), count) }
-    init(_ all: [Result<Value, RequestFailure>]) { (received, missingCount) = (all, 0) }
+    init(count: Int) {
+        received = Array(repeating: nil, count: count)
+        missingCount = count
+    }
+
+    init(_ all: [Result<Value, RequestFailure>]) {
+        received = all
+        missingCount = 0
+    }
 
     /// The responses in the order of their queues, or `nil` while one is missing.
     var all: [Result<Value, RequestFailure>]? { missingCount == 0 ? received.compactMap { $0 } : nil }

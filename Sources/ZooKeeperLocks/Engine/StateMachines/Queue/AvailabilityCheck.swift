@@ -92,7 +92,7 @@ struct AvailabilityCheck: Sendable {
 
     /// Returns the decision once all responses have arrived, in any order.
     private mutating func complete(busy: (queue: Int, position: QueueView.Ahead)? = nil) -> Action? {
-        if let busy, busy.queue < firstBusy?.queue ?? .max { firstBusy = busy }
+        if let busy, busy.queue < (firstBusy?.queue ?? .max) { firstBusy = busy }
         responseCount += 1
         guard responseCount == paths.count + (settingsPath == nil ? 1 : 2) else { return nil }
         return firstBusy.flatMap { isInconclusive ? nil : .reject(queue: $0.queue, $0.position) } ?? .enter

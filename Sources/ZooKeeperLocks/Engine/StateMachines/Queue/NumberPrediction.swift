@@ -27,9 +27,14 @@ struct NumberPrediction: Sendable {
         else { return [] }
         return (0..<queueCount).map { queue in
             if !isPinned, !isNumberZeroTaken, newQueues.contains(queue) { return .asFirstChild }
-            let mayBeNew = createsPathAhead || queueCount > 1 && newQueues.contains(queue)
-            // A pin has used up one number.
-            var numbers: [Int32] = isPinned ? [1] : mayBeNew ? [0] : []
+            let mayBeNew = createsPathAhead || (queueCount > 1 && newQueues.contains(queue))
+            var numbers: [Int32] = []
+            if isPinned {
+                // A pin has used up one number.
+                numbers = [1]
+            } else if mayBeNew {
+                numbers = [0]
+            }
             if areKeys, let next = takeNextNumber(queue) { numbers.append(isPinned ? next + 1 : next) }
             return numbers.isEmpty ? .none : .ifNextNumber(isIn: numbers)
         }

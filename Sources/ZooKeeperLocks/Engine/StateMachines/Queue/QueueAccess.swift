@@ -39,8 +39,10 @@ enum QueueAccess {
     static func entry(of machine: borrowing QueueMachine, expectsKeyPath: Bool = false) -> Entry {
         let isKey = machine.policy.pathIsTemporary
         if machine.expectsEmptyQueue { return .grouped(createsPath: isKey) }
+        let lacksKeyPath = isKey && !expectsKeyPath
         // If a plain lock's path keeps disappearing, a keyed lock probably uses the same path.
-        return .direct(createsPathAhead: isKey && !expectsKeyPath || machine.parentAttempts > 1)
+        let keepsDisappearing = machine.parentAttempts > 1
+        return .direct(createsPathAhead: lacksKeyPath || keepsDisappearing)
     }
 
     /// Returns how to enter several queues in one transaction, which never joins a group.

@@ -72,7 +72,8 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
 extension [ContenderName] {
     /// Returns how many of these sorted contenders precede `own`.
     fileprivate func count(before own: ContenderName) -> Int {
-        var (low, high) = (0, count)
+        var low = 0
+        var high = count
         while low < high {
             let middle = (low + high) / 2
             if self[middle].precedes(own) { low = middle + 1 } else { high = middle }

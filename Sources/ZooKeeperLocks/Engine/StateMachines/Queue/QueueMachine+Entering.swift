@@ -52,8 +52,11 @@ extension QueueMachine {
     /// Does what ``decide(_:_:)`` would do with a listing that contains only the contender's znode.
     private mutating func grantAsOnlyContender(_ own: OwnNode, _ name: ContenderName) {
         let view = QueueView(head: name)
-        (expectsEmptyQueue, attempts, parentAttempts) = (false, 0, 0)
-        (lastKnownPosition, firstNode) = (view.summary, name)
+        expectsEmptyQueue = false
+        attempts = 0
+        parentAttempts = 0
+        lastKnownPosition = view.summary
+        firstNode = name
         if name.sequence.needsRenewal { actions.append(.renewal(.start(czxid: own.czxid))) }
         if reportsUncontendedPosition { actions.append(.notifyPosition(own, view)) }
         grant(own)

@@ -14,7 +14,9 @@ extension QueueMachine {
         switch view.grantCondition {
         case .now where policy.isSemaphore: grantPermits(own, view, in: queue)
         case .now: grant(own)
-        default: if checkWait(own, view, in: queue) { wait(own, view) }
+        default:
+            let mayWait = checkWait(own, view, in: queue)
+            if mayWait { wait(own, view) }
         }
     }
 
@@ -28,6 +30,7 @@ extension QueueMachine {
             if !wait.isReadingParent { begin(.list(wait.own)) }
             return
         }
+
         // Another client may have deleted this contender's znode. Only a watch or a listing can rule that out.
         switch watches[wait.own.name] {
         case .set: grant(wait.own)

@@ -62,7 +62,7 @@ extension QueueMachine {
             finish()
         // If the contender was already queued, the session worked until an additional credential was rejected. The
         // client drops that credential in its next session, so the contender can enter again.
-        case _ where code == .sessionExpired || code == .authenticationFailed && phase.isQueued:
+        case _ where code == .sessionExpired || (code == .authenticationFailed && phase.isQueued):
             transition(to: .betweenSessions)
             actions.append(.awaitSession)
         default:

@@ -26,6 +26,7 @@ extension QueueMachine {
     mutating func prepareLastHead(for wait: Wait) {
         guard policy.isExclusive else { return }
         if !wait.predecessorIsHead { lastHeadState = LastHeadState() }
+
         let own = SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0
         let predecessor = wait.predecessor.sequence.rawValue
         func isOddEntry(_ number: Int32) -> Bool { number & Int32(numbersPerEntry) != 0 }
@@ -34,6 +35,7 @@ extension QueueMachine {
         // A path's creator uses up the number 1. Without its successor's record, `holdingSince` would be unknown for the
         // third holder. The record costs that holder a repeated release if its hold is short.
         let followsCreator = own == 2 && predecessor == 0 && !policy.pathIsTemporary
+
         lastHeadState.isExpectedToMatch = isOddBehindEven || followsCreator
         lastHeadState.predecessor = wait.predecessor.string
         if wait.predecessorIsHead, !lastHeadState.hasRead, isConnected { actions.append(.readParent(step: step)) }
@@ -41,19 +43,25 @@ extension QueueMachine {
 
     mutating func holdBecameLong() {
         guard case .held(_, isLost: false) = phase, policy.isExclusive, lastHeadState.version != nil else { return }
-        (lastHeadState.version, lastHeadState.isExpectedToMatch, lastHeadState.isLongHold) = (nil, true, true)
+        lastHeadState.version = nil
+        lastHeadState.isExpectedToMatch = true
+        lastHeadState.isLongHold = true
         actions.append(.readParent(step: step))
     }
 
     /// Makes up for the record that a short hold has omitted, because the record's modification time shows when a long
     /// hold began. A path's first contender has never waited, and so has omitted nothing.
     mutating func recordPredecessorIfOmitted(after lastHead: ContenderName?) {
-        guard exchange(&lastHeadState.isLongHold, with: false), case .held(let own, isLost: false) = phase,
-            let predecessor = ContenderName(lastHeadState.predecessor), lastHead != predecessor,
-            policy.claim == .exclusive, predecessor.claim == .exclusive, predecessor.sequence.rawValue > 0,
-            predecessor.sequence.rawValue &+ 1 == SequenceNumber(ofName: own.name)?.rawValue,
-            let version = lastHeadState.version.take()
-        else { return }
+        guard lastHeadState.isLongHold else { return }
+        lastHeadState.isLongHold = false
+
+        guard case .held(let own, isLost: false) = phase, let version = lastHeadState.version else { return }
+        guard let predecessor = ContenderName(lastHeadState.predecessor), lastHead != predecessor else { return }
+        let areBothExclusive = policy.claim == .exclusive && predecessor.claim == .exclusive
+        let followsDirectly = predecessor.sequence.rawValue &+ 1 == SequenceNumber(ofName: own.name)?.rawValue
+        guard areBothExclusive, followsDirectly, predecessor.sequence.rawValue > 0 else { return }
+
+        lastHeadState.version = nil
         actions.append(.recordHead(.init(head: predecessor.string, own: own.name, version: version, step: step)))
     }
 

@@ -11,8 +11,9 @@ extension QueueMachine {
             begin(.enter)
             return nil
         }
+
         lastKnownPosition = view.summary
-        let isFirst = view.ahead == 0 || injectedBugs.assumesEveryHolderIsFirst && view.grantCondition == .now
+        let isFirst = view.ahead == 0 || (injectedBugs.assumesEveryHolderIsFirst && view.grantCondition == .now)
         if isFirst, !policy.isSemaphore { firstNode = name }
         actions.append(.notifyPosition(own, view))
         return view
@@ -27,6 +28,7 @@ extension QueueMachine {
             }
             actions.append(.renewal(.limitWait))
         }
+
         guard let reason = view.unsatisfiableReason else {
             unsatisfiableListings = 0
             return true

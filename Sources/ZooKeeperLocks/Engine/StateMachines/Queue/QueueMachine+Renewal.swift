@@ -36,7 +36,9 @@ extension QueueMachine {
 
     /// Enters again after the shortest back-off, with a listing that can open the gate.
     mutating func retryAfterClosedGate(_ queue: QueueListing?) {
-        (expectsEmptyQueue, attempts, lastKnownPosition) = (false, 0, queue?.end ?? lastKnownPosition)
+        expectsEmptyQueue = false
+        attempts = 0
+        lastKnownPosition = queue?.end ?? lastKnownPosition
         retryLater(.enter)
     }
 

@@ -199,7 +199,8 @@ extension QueueMachine {
         var lastHead: ContenderName?
         if case .success(let data) = result {
             parentPermits = .some(data.permits)
-            (lastHeadState.version, lastHeadState.hasRead) = (version, true)
+            lastHeadState.version = version
+            lastHeadState.hasRead = true
             if case .ours(let head, _) = data { lastHead = head }
             recordPredecessorIfOmitted(after: lastHead)
         } else {

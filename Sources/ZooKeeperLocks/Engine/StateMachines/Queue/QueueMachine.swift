@@ -213,8 +213,10 @@ struct QueueMachine: Sendable {
         case .enter:
             // The parent may have been recreated with different data in the meantime.
             lastHeadState = LastHeadState()
-            (parentPermits, parentReadFailure) = (nil, nil)
-            (touch, touchScope) = (nil, .own)
+            parentPermits = nil
+            parentReadFailure = nil
+            touch = nil
+            touchScope = .own
             phase = .entering(created: nil, listed: nil)
             actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             firstNode = nil

@@ -56,6 +56,7 @@ struct QueueView: Hashable, Sendable {
         self.ahead = ahead.count
         head = ahead.first ?? own
         hasFollowers = queue.contenders.count > ahead.count + 1
+
         let candidates = policy.claim == .read ? queue.possibleWriters(aheadOf: own) : ahead
         for contender in candidates.reversed() where policy.isBlocked(by: contender, injectedBugs: injectedBugs) {
             if predecessor == nil {
@@ -63,11 +64,13 @@ struct QueueView: Hashable, Sendable {
             } else if secondPredecessor == nil, policy.isConclusive(contender) {
                 secondPredecessor = contender
             } else {
-                (secondPredecessor, requiredLastHead) = (secondPredecessor ?? contender, contender)
+                secondPredecessor = secondPredecessor ?? contender
+                requiredLastHead = contender
                 break
             }
         }
         guard let predecessor else { return }
+
         if let permits = policy.permits {
             secondPredecessor = nil
             let reserve = policy.reserve(in: queue.numberedZero.filter { $0.precedes(own) })
@@ -75,11 +78,13 @@ struct QueueView: Hashable, Sendable {
             // its znode when it is granted. The reserve is left out of this sum, because it can be inserted ahead of
             // contenders that already hold permits.
             let requested = queue.permits(ofFirst: ahead.count, policy) - reserve
-            grantCondition =
-                requested + reserve + policy.weight(own) <= permits
-                ? .now
-                : requested <= permits && !injectedBugs.watchesOnlyLastHolder
-                    ? .afterEnoughReleases : .afterPredecessor(isHead: false)
+            if requested + reserve + policy.weight(own) <= permits {
+                grantCondition = .now
+            } else if requested <= permits, !injectedBugs.watchesOnlyLastHolder {
+                grantCondition = .afterEnoughReleases
+            } else {
+                grantCondition = .afterPredecessor(isHead: false)
+            }
             unsatisfiableReason = policy.unsatisfiableReason(own, behind: ahead, reserve: reserve)
         } else {
             grantCondition = .afterPredecessor(isHead: secondPredecessor == nil && policy.isConclusive(predecessor))

@@ -63,7 +63,8 @@ struct UncontendedFastPath: Hashable, Sendable {
 
     init(_ injectedBugs: InjectedBugs = InjectedBugs(), minimumStreak: Int = defaultMinimumStreak) {
         self.injectedBugs = injectedBugs
-        (self.minimumStreak, requiredStreak) = (minimumStreak, minimumStreak)
+        self.minimumStreak = minimumStreak
+        requiredStreak = minimumStreak
     }
 
     var isWatched: Bool { watch != .none }
@@ -71,7 +72,8 @@ struct UncontendedFastPath: Hashable, Sendable {
     /// Whether the next entry of this session will probably be the first in the queue.
     var isLikelyEmpty: Bool {
         guard case .set = watch else { return false }
-        return streak >= requiredStreak && (deletedThrough != nil && isParentVerified || isDeletePending)
+        let wasLeftEmpty = deletedThrough != nil && isParentVerified
+        return streak >= requiredStreak && (wasLeftEmpty || isDeletePending)
     }
 
     /// Returns whether to use the fast path for the next entry and, if so, records that it is in use.
@@ -86,9 +88,25 @@ struct UncontendedFastPath: Hashable, Sendable {
     ///
     /// - Returns: `true` if the child is known to be first in the queue, or `false` if its position is unknown.
     mutating func recordCreate(sequence number: Int32, through last: Int32) -> Bool {
-        let isConsecutive =
-            deletedThrough.map { injectedBugs.ignoresSequenceGaps ? number > $0 : $0 < .max && number == $0 + 1 }
-            ?? false
+        let isConsecutive = followsDeletedChild(number)
+        let isFirst = isConsecutive && isParentVerified
+        updateStreak(isConsecutive: isConsecutive)
+
+        deletedThrough = nil
+        isParentVerified = false
+        latestSequence = last
+        isDeletePending = false
+        isInUse = false
+        return isFirst
+    }
+
+    private func followsDeletedChild(_ number: Int32) -> Bool {
+        guard let deletedThrough else { return false }
+        if injectedBugs.ignoresSequenceGaps { return number > deletedThrough }
+        return deletedThrough < .max && number == deletedThrough + 1
+    }
+
+    private mutating func updateStreak(isConsecutive: Bool) {
         if isConsecutive {
             streak = min(streak + 1, 4 * Self.maximumRequiredStreak)
             // The queue has been uncontended for a long time, so lower the threshold again.
@@ -98,9 +116,6 @@ struct UncontendedFastPath: Hashable, Sendable {
             if isInUse { requiredStreak = min(requiredStreak * 2, Self.maximumRequiredStreak) }
             streak = 0
         }
-        let isFirst = isConsecutive && isParentVerified
-        (deletedThrough, isParentVerified, latestSequence, isDeletePending, isInUse) = (nil, false, last, false, false)
-        return isFirst
     }
 
     private static let maximumRequiredStreak = 1024
@@ -114,7 +129,9 @@ struct UncontendedFastPath: Hashable, Sendable {
     /// Records that this session's delete of its znode has succeeded, which shows that no other client had deleted it before.
     mutating func recordDelete(sequence last: Int32) {
         guard latestSequence == last else { return }
-        (deletedThrough, latestSequence, isDeletePending) = (last, nil, false)
+        deletedThrough = last
+        latestSequence = nil
+        isDeletePending = false
         isParentVerified = injectedBugs.trustsRecreatedParent
         if case .set = watch { isParentVerified = true }
     }
@@ -149,6 +166,9 @@ struct UncontendedFastPath: Hashable, Sendable {
 
     private mutating func reset() {
         guard !injectedBugs.trustsRecreatedParent else { return }
-        (deletedThrough, isParentVerified, isDeletePending, streak) = (nil, false, false, 0)
+        deletedThrough = nil
+        isParentVerified = false
+        isDeletePending = false
+        streak = 0
     }
 }

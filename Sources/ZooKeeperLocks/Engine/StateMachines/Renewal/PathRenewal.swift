@@ -75,7 +75,9 @@ struct PathRenewal: Sendable {
         _ path: NodePath, czxid: Int64?, policy: QueuePolicy, contents: QueueMachine.NodeContents, uuid: String,
         limit: Duration
     ) {
-        (self.path, self.czxid, self.limit) = (path, czxid, limit)
+        self.path = path
+        self.czxid = czxid
+        self.limit = limit
         let uuid = ContenderName.renewalPrefix + uuid.dropFirst(ContenderName.renewalPrefix.count)
         // Curator's readers wait only for a writer's name.
         let claim: Claim = policy.claim == .read || policy.claim == .write ? .write : .exclusive
@@ -100,7 +102,8 @@ struct PathRenewal: Sendable {
             guard let czxid, stat.czxid <= czxid else { return .finish(.unnecessary) }
             return listed(RenewalListing(names, at: path), replies, elapsed)
         case .created(let node, _):
-            (marker, limit) = (.created(node), elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1))
+            marker = .created(node)
+            limit = elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1)
             return listAgain(elapsed, after: .zero)
         case .committed:
             marker = nil
@@ -123,7 +126,8 @@ struct PathRenewal: Sendable {
         }
         guard let own = queue.markers.first(where: { $0.string == node.name }) else { return .finish(.interrupted) }
         if !isExhausted, !queue.contenders.allSatisfy(\.isRemovable) { return .finish(.busy) }
-        if queue.contenders.first?.precedes(own) != true, !exchange(&hasBeenFirst, with: true) {
+        if queue.contenders.first?.precedes(own) != true, !hasBeenFirst {
+            hasBeenFirst = true
             // The lock is unused from now on.
             limit = elapsed + .seconds(1)
         }
@@ -146,7 +150,8 @@ struct PathRenewal: Sendable {
         // An older client stays in the queue with such a number, and would wait for the marker that waits for it.
         if queue.contenders.contains(where: \.sequence.mayRepeat) { return false }
 
-        return isExhausted || observed == [] && !queue.isPinned && queue.contenders.allSatisfy(\.isRemovable)
+        if isExhausted { return true }
+        return observed == [] && !queue.isPinned && queue.contenders.allSatisfy(\.isRemovable)
     }
 
     /// The marker delays calls that could share the lock. With long holds, the client postpones the renewal until the

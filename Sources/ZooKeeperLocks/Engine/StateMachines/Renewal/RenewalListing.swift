@@ -15,7 +15,8 @@ struct RenewalListing: Sendable {
     private let path: NodePath
 
     init(_ names: [String], at path: NodePath) {
-        (self.path, copiedNodes) = (path, [path])
+        self.path = path
+        copiedNodes = [path]
         for name in names {
             switch ContenderName(name) {
             case let marker? where marker.isRenewalMarker: markers.append(marker)

@@ -94,7 +94,8 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     /// Ends a turn when its body has ended.
     mutating func ended(_ turn: Turn, at now: Duration) {
-        if lostTurns.remove(turn) != nil { return actions.append(.release(node: turn.node)) }
+        let wasLost = lostTurns.remove(turn) != nil
+        if wasLost { return actions.append(.release(node: turn.node)) }
         guard holder == turn else { return }
         holder = nil
         advance()
@@ -113,9 +114,10 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     mutating func granted(_ entry: Int, czxid: Int64, hasWaited: Bool) {
         guard case .entering(entry, _) = node else { return actions.append(.release(node: entry)) }
         node = .held(entry, czxid: czxid)
-        (contention, hasRequestedListing, isRevoked, lastTurn) = (
-            hasWaited ? .expected(counted: 0) : .unknown, false, false, beforeFirstTurn
-        )
+        contention = hasWaited ? .expected(counted: 0) : .unknown
+        hasRequestedListing = false
+        isRevoked = false
+        lastTurn = beforeFirstTurn
         advance()
     }
 
@@ -234,7 +236,8 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         if mustListFirst { return requestListing() }
         guard let waiter = waiters.popFirst() else { return }
         tryTicket = nil
-        actions.append(.grant(waiter, begin(entry, czxid)))
+        let turn = begin(entry, czxid)
+        actions.append(.grant(waiter, turn))
     }
 
     private mutating func begin(_ entry: Int, _ czxid: Int64) -> Turn {

@@ -65,7 +65,9 @@ struct WaiterQueue<Waiter: Sendable>: Sendable {
 
     mutating func removeAll() -> [Waiter] {
         let waiters = waiting
-        (slots, head, count) = ([], 0, 0)
+        slots = []
+        head = 0
+        count = 0
         return waiters
     }
 
@@ -73,7 +75,8 @@ struct WaiterQueue<Waiter: Sendable>: Sendable {
     var waiting: [Waiter] { slots[head...].compactMap(\.waiter) }
 
     private func index(of ticket: UInt64) -> Int? {
-        var (low, high) = (head, slots.count)
+        var low = head
+        var high = slots.count
         while low < high {
             let middle = (low + high) / 2
             if slots[middle].ticket < ticket { low = middle + 1 } else { high = middle }

@@ -29,7 +29,7 @@ struct CancellationHistory: Sendable {
 
         mutating func isCompleted(by wait: Wait, at now: Uptime) -> Bool {
             first = first ?? (now, wait.numbers?.own ?? .min)
-            guard let first, first.cancellation <= wait.start, first.number <= wait.numbers?.holder ?? .max else {
+            guard let first, first.cancellation <= wait.start, first.number <= (wait.numbers?.holder ?? .max) else {
                 return false
             }
             if holders.isEmpty { holders = wait.holders }
@@ -56,9 +56,11 @@ struct CancellationHistory: Sendable {
         if hasReachedDeadline { evidence.expiry = fresh.expiry }
         let beganAfterPrediction = end.map { $0 <= wait.start } ?? true
         if !isCancelled {
-            (evidence.first, evidence.holders) = (nil, [])
+            evidence.first = nil
+            evidence.holders = []
         } else if hasReachedDeadline, beganAfterPrediction, evidence.isCompleted(by: wait, at: now) {
-            (evidence, hasPredicted) = (fresh, true)
+            evidence = fresh
+            hasPredicted = true
             evidence.predictionEnd = now + age * Self.lifetime.prediction
         }
         // A busy lock is soon recorded again.
@@ -71,7 +73,8 @@ struct CancellationHistory: Sendable {
         guard let evidence = locks[lock], let end = evidence.predictionEnd, now < min(end, evidence.expiry) else {
             return nil
         }
-        return timeout ?? evidence.deadline >= evidence.deadline * 3 / 4 ? evidence.deadline / 2 : nil
+        let limit = timeout ?? evidence.deadline
+        return limit >= evidence.deadline * 3 / 4 ? evidence.deadline / 2 : nil
     }
 
     /// Returns the pause before the second attempt. It keeps most calls from reaching the front just as they are cancelled,

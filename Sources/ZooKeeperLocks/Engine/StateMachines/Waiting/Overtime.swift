@@ -29,7 +29,8 @@ enum Overtime {
         let holders = ahead - waiters(among: ahead, policy: policy)
         guard isCrowded(ahead: ahead, policy: policy), timeout > .zero else { return nil }
         // Both rates are per round trip. A permit passes through a queue at most once in about six round trips.
-        let (arrivals, sustainable) = (roundTrip / timeout * Double(ahead - holders), 1 + Double(holders) / 6)
+        let arrivals = roundTrip / timeout * Double(ahead - holders)
+        let sustainable = 1 + Double(holders) / 6
         let share = min(sustainable / arrivals, 1)
         guard arrivals >= 0.25, random < share else { return nil }
         return min(roundTrip * 16, mayExceedTimeout ? max(timeout, roundTrip * 12) : timeout, maximum)

@@ -94,6 +94,8 @@ package struct CronExpression: Hashable, Sendable {
             month = month % 12 + 1
         }
         let isDay = days.contains(rest + 1)
-        return months.contains(month) && (needsBothDayFields ? isDay && isWeekday : isDay || isWeekday)
+        guard months.contains(month) else { return false }
+        if needsBothDayFields { return isDay && isWeekday }
+        return isDay || isWeekday
     }
 }

@@ -5,7 +5,10 @@ package struct CronSchedule: Hashable, Sendable {
     private let expression: CronExpression
     package let zone: String
 
-    package init(_ expression: CronExpression, in zone: String) { (self.expression, self.zone) = (expression, zone) }
+    package init(_ expression: CronExpression, in zone: String) {
+        self.expression = expression
+        self.zone = zone
+    }
 
     /// Parses a stored description, or returns `nil` if it describes another kind of schedule.
     package init?(summary: String) {

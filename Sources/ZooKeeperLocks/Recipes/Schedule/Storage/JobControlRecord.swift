@@ -10,7 +10,7 @@ struct JobControlRecord: JobData {
         var start: Int64
         var end: Int64?
 
-        func contains(_ time: Int64) -> Bool { start <= time && time < end ?? .max }
+        func contains(_ time: Int64) -> Bool { start <= time && time < (end ?? .max) }
     }
 
     struct Rejection: Hashable, Sendable, Codable {
@@ -60,7 +60,10 @@ struct JobControlRecord: JobData {
         pause = nil
     }
 
-    mutating func take(_ request: JobRequest) { (self.request, takenRequests) = (nil, request.number) }
+    mutating func take(_ request: JobRequest) {
+        self.request = nil
+        takenRequests = request.number
+    }
 
     mutating func reject(_ request: JobRequest, reason: String?) {
         take(request)

@@ -28,11 +28,11 @@ extension JobData {
         guard !data.isEmpty else { return nil }
         let format = try? JSONDecoder().decode(Header.self, from: Data(data)).format
         guard format == Self.currentFormat, let value = try? JSONDecoder().decode(Self.self, from: Data(data)),
-            value.numbers.allSatisfy({ $0?.magnitude ?? 0 < 1 << 53 })
+            value.numbers.compactMap({ $0 }).allSatisfy({ $0.magnitude < 1 << 53 })
         else {
             throw ZooKeeperError(
                 .invalidArgument, operation: "schedule", path: node,
-                detail: format ?? 0 > Self.currentFormat
+                detail: (format ?? 0) > Self.currentFormat
                     ? "the job's record has a newer format than this version can read; upgrade this client"
                     : "the znode contains unrecognized data and was not overwritten; delete it or use another path")
         }

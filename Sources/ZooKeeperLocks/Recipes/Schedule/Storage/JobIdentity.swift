@@ -22,6 +22,7 @@ package struct JobIdentity: Hashable, Sendable, Codable {
         // One job can have other arguments on each machine. A common label allows that on one machine too.
         let hasCommonLabel = runner.label != name && runner.label != runner.host && runner.label == attempt.owner.label
         let comparesArguments = runner.host == attempt.owner.host && !hasCommonLabel
-        return other.name != name || comparesArguments && other.arguments != arguments ? other : nil
+        let isAnotherJob = other.name != name || (comparesArguments && other.arguments != arguments)
+        return isAnotherJob ? other : nil
     }
 }

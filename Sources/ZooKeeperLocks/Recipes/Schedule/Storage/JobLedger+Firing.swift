@@ -21,7 +21,8 @@ extension JobLedger {
     package func outcomes(ofConflict firing: Firing, within limit: Duration) async -> (
         first: Firing.Outcome, last: Firing.Outcome
     ) {
-        let (first, isDone) = (Promise<Firing.Outcome>(), Promise<Void>())
+        let first = Promise<Firing.Outcome>()
+        let isDone = Promise<Void>()
         let latest = Locked(firing.outcome(in: nil, lock: .busy(isRunning: false)))
         let timer = TimerThread.shared.schedule(at: .now + limit) { isDone.resolve(()) }
         let reader = Task {
@@ -61,7 +62,8 @@ extension JobLedger {
             let state = try await read(holding: lease)
             let outcome = firing.outcome(in: state, lock: .unopposed)
             guard outcome.verdict == .run else { return (outcome, nil) }
-            let (now, end) = (Date().milliseconds, period.times.upperBound)
+            let now = Date().milliseconds
+            let end = period.times.upperBound
             let recorded = state.record.value?.scheduled ?? .min
             let start = period.times.contains(recorded) ? recorded : period.times.lowerBound
             let request = firing.requester.map {
@@ -70,8 +72,10 @@ extension JobLedger {
             }
             // Do not replace the timetable if an application is still running the job, or if this run repeats an
             // earlier period than the one that the timetable follows.
-            let isTaken = state.control.value?.timetable.map {
-                !$0.isExternal && $0.due ?? 0 > now || request != nil && $0.next ?? 0 > end
+            let isTaken = state.control.value?.timetable.map { stored in
+                let hasRunningApplication = !stored.isExternal && (stored.due ?? 0) > now
+                let repeatsEarlierPeriod = request != nil && (stored.next ?? 0) > end
+                return hasRunningApplication || repeatsEarlierPeriod
             }
             let timetable = isTaken == true ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
             let attempt = try await begin(

@@ -29,7 +29,9 @@ package struct JobLedger: Sendable {
 
     /// - Parameter path: The path of the lock that the job's runners hold.
     package init(_ path: NodePath, client: ZooKeeperClient, label: String?, acl: [ACL]) throws(ZooKeeperError) {
-        (store, self.label, self.acl) = (try JobStore(path, client: client), label, acl)
+        store = try JobStore(path, client: client)
+        self.label = label
+        self.acl = acl
     }
 
     /// Reads the job's state for ``begin(_:of:request:timetable:in:at:checksClock:holding:)``.
@@ -119,7 +121,8 @@ package struct JobLedger: Sendable {
         async throws(ZooKeeperError) -> Bool
     {
         while let attempt = state.attempts.last {
-            var (new, transaction) = (state, Transaction())
+            var new = state
+            var transaction = Transaction()
             new.update(change(attempt))
             store.add(&new.history, replacing: state.history, to: &transaction)
             store.add(&new.record, replacing: state.record, to: &transaction)

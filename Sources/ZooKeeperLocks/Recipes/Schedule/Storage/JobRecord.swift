@@ -45,8 +45,11 @@ struct JobRecord: JobData {
     var job: JobIdentity?
 
     init(scheduled: Int64, attempt: Int, owner: Owner, holder: String, started: Int64) {
-        (self.scheduled, self.attempt, self.owner) = (scheduled, attempt, owner)
-        (self.holder, self.started) = (holder, started)
+        self.scheduled = scheduled
+        self.attempt = attempt
+        self.owner = owner
+        self.holder = holder
+        self.started = started
     }
 
     var numbers: [Int64?] { [scheduled, Int64(attempt), started, duration, lastSuccess, Int64(countedAttempts)] }
@@ -60,11 +63,14 @@ struct JobRecord: JobData {
     var isPeriodStopped: Bool { countedAttempts >= Self.stoppedCount }
 
     /// Returns whether `period` has neither succeeded nor been followed by a later one.
-    func isOpen(_ period: Int64) -> Bool { period > scheduled || period == scheduled && outcome != .succeeded }
+    func isOpen(_ period: Int64) -> Bool {
+        period > scheduled || (period == scheduled && outcome != .succeeded)
+    }
 
     /// Returns whether another attempt may start for the period.
     func allowsAttempt(for period: Int64, maximumAttempts: Int) -> Bool {
-        period > scheduled || isOpen(period) && !isPeriodStopped && countedAttempts < maximumAttempts
+        if period > scheduled { return true }
+        return isOpen(period) && !isPeriodStopped && countedAttempts < maximumAttempts
     }
 
     /// Returns a warning if the recorded period is more than one period ahead of `period`, which ordinary clock skew
@@ -79,7 +85,9 @@ struct JobRecord: JobData {
     /// Returns the record of this attempt after an operator has stopped it. It is running until its body has ended.
     func stopped(_ stop: Stop) -> JobRecord {
         var record = self
-        (record.stop, record.counted, record.isCancelled) = (stop, Self.stoppedCount, true)
+        record.stop = stop
+        record.counted = Self.stoppedCount
+        record.isCancelled = true
         record.failure = stop.summary.prefix(scalars: 1024)
         return record
     }
@@ -91,10 +99,14 @@ struct JobRecord: JobData {
         record.outcome = failure == nil ? .succeeded : .failed
         if stop != nil, failure != nil { return record }
         // A stop that arrives after the body has succeeded has no effect.
-        (record.stop, record.isCancelled) = (nil, nil)
+        record.stop = nil
+        record.isCancelled = nil
         record.failure = failure?.prefix(scalars: 1024)
         if failure == nil { record.lastSuccess = max(lastSuccess ?? scheduled, scheduled) }
-        if isCancelled, request == nil { (record.isCancelled, record.counted) = (true, countedAttempts - 1) }
+        if isCancelled, request == nil {
+            record.isCancelled = true
+            record.counted = countedAttempts - 1
+        }
         return record
     }
 }

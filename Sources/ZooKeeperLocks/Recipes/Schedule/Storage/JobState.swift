@@ -16,7 +16,8 @@ struct JobState: Sendable {
     )
         -> JobRecord
     {
-        let (attempts, previous) = (attempts, record.value)
+        let attempts = attempts
+        let previous = record.value
         let samePeriod = previous?.scheduled == scheduled ? previous : nil
         let numbers = attempts.filter { $0.scheduled == scheduled }.map(\.attempt) + [samePeriod?.attempt ?? 0]
         var attempt = JobRecord(
@@ -39,7 +40,8 @@ struct JobState: Sendable {
     mutating func update(_ attempt: JobRecord) {
         let earlier = attempts.dropLast()
         let endsPeriod = attempt.outcome == .succeeded || attempt.stop != nil
-        if attempt.request == nil || endsPeriod && record.value?.isOpen(attempt.scheduled) ?? true {
+        let isOpen = record.value?.isOpen(attempt.scheduled) ?? true
+        if attempt.request == nil || (endsPeriod && isOpen) {
             record.value = attempt
         } else {
             record.value?.lastSuccess = attempt.lastSuccess

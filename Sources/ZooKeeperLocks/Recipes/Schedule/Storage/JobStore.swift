@@ -10,7 +10,8 @@ struct JobStore: Sendable {
 
     init(_ path: NodePath, client: ZooKeeperClient) throws(ZooKeeperError) {
         for name in Self.nodeNames { _ = try path.appending(name) }
-        (self.path, self.client) = (path, client)
+        self.path = path
+        self.client = client
     }
 
     func node(of type: (some JobData).Type) -> NodePath { path.appending(unchecked: type.nodeName) }

@@ -1,0 +1,97 @@
+import ZooKeeper
+
+// MARK: - Leaving the queues
+
+/// Handles leaving all queues. The contender deletes only its own znodes, in one transaction. If that fails,
+/// for example because one is already missing, ``LeftoverNodes`` deletes them separately.
+extension MultiLockMachine {
+    mutating func giveUp(_ reason: QueueMachine.ExitReason) {
+        guard exitReason == nil else { return }
+        switch phase {
+        case .held, .leaving(isReturning: false), .ended:
+            return
+        case .waiting, .verifying, .awaitingRetry(.verify), .delayed(.verify):
+            exitReason = reason
+            leave(nodes)
+        case .readingCzxid(let names, _):
+            exitReason = reason
+            leave(nodes(named: names))
+        case .idle, .betweenSessions, .creatingParents, .awaitingRenewal, .awaitingRetry(.enter),
+            .awaitingRetry(.createParents),
+            .delayed:
+            exitReason = reason
+            finish()
+        case .entering, .recovering, .awaitingRetry(.recover), .leaving(isReturning: true):
+            // Znodes may exist, but that is not known until the response arrives.
+            exitReason = reason
+            if !isConnected { reportExit() }
+        }
+    }
+
+    mutating func release() {
+        guard case .held(let isLost) = phase else { return }
+        exitReason = .released
+        let nodes = nodes
+        guard !isLost else { return leave(nodes) }
+        for node in nodes {
+            actions.append(.inQueue(node.queue, .yield(QueueMachine.OwnNode(name: node.name, czxid: czxid))))
+        }
+        var recording: [Int: Int32] = [:]
+        for queue in queues.indices { if let version = queues[queue].lastHeadVersion { recording[queue] = version } }
+        leave(nodes, recording: recording)
+    }
+
+    mutating func leave(_ nodes: [Node], recording: [Int: Int32] = [:], isReturning: Bool = false) {
+        recordPosition()
+        let first = queues.indices.filter { queues[$0].firstNode != nil }
+        resetQueues()
+        transition(to: .leaving(isReturning: isReturning))
+        guard !nodes.isEmpty else { return finishIfClean() }
+        pendingDeletes = Set(nodes)
+        actions.append(.removeAll(nodes, recording: recording, first: first))
+        if !isConnected { reportExit() }
+    }
+
+    /// Records the contender's position, to report to a caller that does not get the lock.
+    private mutating func recordPosition() {
+        guard let queue = exitQueue ?? queues.indices.first(where: { !heads.contains($0) }),
+            queues.indices.contains(queue), let ahead = queues[queue].lastKnownPosition
+        else { return }
+        lastKnownPosition = (queue, ahead)
+    }
+
+    // MARK: Deleting znodes
+
+    mutating func removedAll(_ result: Result<Void, RequestFailure>) {
+        guard case .leaving = phase else { return }
+        if case .success = result { pendingDeletes = [] }
+        actions += pendingDeletes.sorted { ($0.queue, $0.name) < ($1.queue, $1.name) }.map(Action.discard)
+        finishIfClean()
+    }
+
+    mutating func removed(_ node: Node) {
+        let wasPending = pendingDeletes.remove(node) != nil
+        if wasPending { finishIfClean() }
+    }
+
+    private mutating func finishIfClean() {
+        guard case .leaving(let isReturning) = phase, pendingDeletes.isEmpty else { return }
+        if isReturning, exitReason == nil { reenter() } else { finish() }
+    }
+
+    // MARK: End
+
+    mutating func finish() {
+        recordPosition()
+        resetQueues()
+        reportExit()
+        transition(to: .ended)
+        actions.append(.end)
+    }
+
+    mutating func reportExit() {
+        guard let reason = exitReason, !hasReportedExit else { return }
+        hasReportedExit = true
+        actions.append(.reportExit(reason, queue: exitQueue ?? lastKnownPosition?.queue, lastKnownPosition?.ahead))
+    }
+}

@@ -1,0 +1,33 @@
+import ZooKeeper
+
+extension Lease: BodyRunner {
+    func lossError(_ stage: BodyStage) -> LockError? {
+        currentLoss(stage).map { .lost(path, $0, token: fencingToken) }
+    }
+
+    var client: ZooKeeperClient { contender.client }
+
+    func addStopHandler(for body: RunningBody) -> BodyStopID {
+        let handler = holder.addLossHandler(
+            LossHandler(
+                stop: { _ in body.cancel() },
+                notify: { [self] _ in
+                    // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
+                    if !isNested { holder.scheduleOverrunCheck(origin: origin) }
+                }))
+        guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
+        let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { body.cancel() } }
+        return BodyStopID(lossHandler: handler, observer: observer?.0)
+    }
+
+    func removeStopHandler(_ id: BodyStopID) {
+        holder.removeLossHandler(id.lossHandler)
+        if let observer = id.observer { contender.session?.removeObserver(observer) }
+    }
+
+    func collect() -> Bool { holder.collect() }
+
+    func checkCancelledWork() {}
+
+    var endsWithService: Bool { contender.configuration.bodyEndsAtShutdown && !contender.configuration.bodyIsService }
+}
