@@ -95,7 +95,8 @@ public final class MemoryEnsemble: Sendable {
         _ configuration: ZooKeeperClient.Configuration = .init(servers: "memory:2181", behaviorVersion: .v1)
     ) async throws(ZooKeeperError) -> ZooKeeperClient {
         let root = try Self.root(of: configuration)
-        let (runtime, owner) = (runtime, runtime.reserveNumber())
+        let runtime = runtime
+        let owner = runtime.reserveNumber()
         let client = try await ZooKeeperClient.connect(configuration) {
             MemoryTransport(runtime, root: root, owner: owner, login: MemoryLogin(configuration))
         }

@@ -37,7 +37,8 @@ final class MemoryRuntime: Sendable {
 
     /// Runs `body` asynchronously and returns its result after the resulting notifications have been delivered.
     func value<R: Sendable>(_ body: @escaping @Sendable (inout MemoryState) -> R) async -> R {
-        let (result, notified) = (Promise<R>(), Promise<Void>())
+        let result = Promise<R>()
+        let notified = Promise<Void>()
         queue.async {
             self.run { result.resolve(body(&$0)) }
             notified.resolve(())

@@ -9,7 +9,7 @@ extension EnsembleModel {
         switch packet {
         case .connect(let session, let timeout, let lastZxid):
             // Reject a client that has seen a newer zxid than this member, because it would be served older state.
-            guard lastZxid <= members[connection.member]?.tree.lastZxid ?? 0 else { return close(id) }
+            guard lastZxid <= (members[connection.member]?.tree.lastZxid ?? 0) else { return close(id) }
             connect(id, session: session, timeout: timeout)
         case .ping:
             send(.pong, on: id)

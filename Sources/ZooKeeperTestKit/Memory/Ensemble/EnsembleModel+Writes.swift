@@ -44,7 +44,8 @@ extension EnsembleModel {
         _ session: Int64, _ origin: LoggedChange.Origin? = nil, by leader: MemberID,
         _ prepare: (inout Leadership, _ now: Int64) -> TreeChange
     ) {
-        let (now, date) = (now, now + clockOffset)
+        let now = now
+        let date = now + clockOffset
         let proposal = withLeadership(of: leader) { leadership in
             let change = prepare(&leadership, now)
             leadership.lastProposed += 1

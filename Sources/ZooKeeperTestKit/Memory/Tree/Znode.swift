@@ -20,8 +20,11 @@ package struct Znode: Hashable, Sendable {
         self.data = data
         self.acl = acl
         self.lifetime = lifetime
-        (czxid, mzxid, pzxid) = (zxid, zxid, zxid)
-        (ctime, mtime) = (time, time)
+        czxid = zxid
+        mzxid = zxid
+        pzxid = zxid
+        ctime = time
+        mtime = time
     }
 
     package var stat: Stat {

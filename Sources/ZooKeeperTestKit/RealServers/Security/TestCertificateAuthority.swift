@@ -81,7 +81,7 @@ public struct TestCertificateAuthority: Sendable {
         validFor validity: Duration = .seconds(365 * 86_400)
     ) async throws -> Certificate {
         func isValid(_ name: String) -> Bool {
-            !name.isEmpty && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || ".-_:*".contains($0)) }
+            !name.isEmpty && name.allSatisfy { $0.isASCIILetterOrDigit || ".-_:*".contains($0) }
         }
         guard !names.isEmpty, names.allSatisfy(isValid) else {
             throw TestKitError(
@@ -99,9 +99,8 @@ public struct TestCertificateAuthority: Sendable {
         _ subject: String, _ extensions: String, _ validity: Duration, _ password: String
     ) async throws -> Certificate {
         let name = try Self.openSSLName(subject)
-        let (seconds, day) = (
-            Int(min(max(validity, .seconds(Int32.min)), .seconds(Int32.max)).components.seconds), 86_400
-        )
+        let seconds = Int(min(max(validity, .seconds(Int32.min)), .seconds(Int32.max)).components.seconds)
+        let day = 86_400
         guard seconds.magnitude <= 50 * 366 * day, !password.utf8.contains(where: { $0 == 0 || $0 == 10 }) else {
             throw TestKitError(
                 .invalidConfiguration,
@@ -145,7 +144,9 @@ public struct TestCertificateAuthority: Sendable {
     }
 
     private static func date(_ time: time_t) -> String {
-        var (time, parts, text) = (time, tm(), [CChar](repeating: 0, count: 32))
+        var time = time
+        var parts = tm()
+        var text = [CChar](repeating: 0, count: 32)
         gmtime_r(&time, &parts)
         let length = strftime(&text, text.count, "%Y%m%d%H%M%SZ", &parts)
         return String(decoding: text.prefix(length).map(UInt8.init(bitPattern:)), as: UTF8.self)

@@ -1,4 +1,6 @@
 #if Tools && canImport(Glibc)
+import ZooKeeper
+
 extension TestServer {
     /// The certificates that a TLS server uses and requires.
     public struct TLSMode: Hashable, Sendable {
@@ -37,7 +39,8 @@ extension TestServer {
         ///     or `127.0.0.1`.
         ///   - configurationFile: The path of the `krb5.conf` that describes the realm.
         public static func kerberos(keytab: String, principal: String, configurationFile: String) -> SASLMode {
-            let (keytab, file) = (FileQueries.real.absolute(keytab), FileQueries.real.absolute(configurationFile))
+            let keytab = FileQueries.real.absolute(keytab)
+            let file = FileQueries.real.absolute(configurationFile)
             return SASLMode(mechanism: .kerberos(keytab: keytab, principal: principal, configurationFile: file))
         }
 
@@ -56,7 +59,7 @@ extension TestServer {
                 for (name, password) in users {
                     // A name is part of a key in the JAAS file, and keys cannot be quoted.
                     guard !name.isEmpty,
-                        name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || ".-_".contains($0)) })
+                        name.allSatisfy({ $0.isASCIILetterOrDigit || ".-_".contains($0) })
                     else {
                         throw invalid(
                             "\"\(name)\" is not a valid SASL user name; use ASCII letters, digits, '.', '-' and '_'.")
