@@ -11,7 +11,9 @@ package enum ProcessArguments {
             return (0..<Int(CommandLine.argc)).compactMap { CommandLine.unsafeArgv[$0] }.map(copy)
         }
         guard let file = fopen("/proc/self/cmdline", "re") else { return [] }
-        var (arguments, buffer, capacity): ([[CChar]], UnsafeMutablePointer<CChar>?, Int) = ([], nil, 0)
+        var arguments: [[CChar]] = []
+        var buffer: UnsafeMutablePointer<CChar>? = nil
+        var capacity: Int = 0
         while getdelim(&buffer, &capacity, 0, file) > 0, let buffer { arguments.append(copy(buffer)) }
         free(buffer)
         fclose(file)
