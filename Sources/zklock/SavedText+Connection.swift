@@ -19,7 +19,8 @@ private struct Login {
         let parts = line.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(\.trimmed)
         guard parts.count == 2 else { throw ValidationError("\(source) has no colon: expected user:password") }
         guard !parts[0].isEmpty else { throw ValidationError("\(source) has no user: expected user:password") }
-        (user, password) = (parts[0], parts[1])
+        user = parts[0]
+        password = parts[1]
     }
 }
 

@@ -41,7 +41,8 @@ enum SavedText {
 
     private static func utf16(_ bytes: [UInt8], isBigEndian: Bool) -> String? {
         let units = stride(from: 0, to: bytes.count - 1, by: 2).map { index in
-            let (first, second) = (UInt16(bytes[index]), UInt16(bytes[index + 1]))
+            let first = UInt16(bytes[index])
+            let second = UInt16(bytes[index + 1])
             return isBigEndian ? first << 8 | second : second << 8 | first
         }
         return String(validating: units, as: UTF16.self)

@@ -14,7 +14,8 @@ struct Setting {
     /// Returns `nil` if the variable is unset or empty.
     init?(_ variable: String, in environment: Lookup) {
         guard let bytes = environment(variable) else { return nil }
-        (source, self.bytes) = (variable, bytes)
+        source = variable
+        self.bytes = bytes
     }
 
     /// Uses the option's value if it has one, and the variable otherwise.

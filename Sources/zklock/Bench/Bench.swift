@@ -17,7 +17,9 @@ struct Bench: Sendable {
     private static let requestsInFlight = 256
 
     init(clients: [ZooKeeperClient], duration: Duration, path: NodePath) {
-        (self.clients, self.duration, self.path) = (clients, duration, path)
+        self.clients = clients
+        self.duration = duration
+        self.path = path
     }
 
     private var writePath: NodePath { path.appending(unchecked: "write") }

@@ -43,7 +43,8 @@ struct CertificateCheck {
 
     /// Formats a time as a UTC date, such as `2027-01-31`.
     private static func date(_ time: time_t) -> String {
-        var (time, parts) = (time, tm())
+        var time = time
+        var parts = tm()
         gmtime_r(&time, &parts)
         return [parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday].map { $0 < 10 ? "0\($0)" : "\($0)" }
             .joined(separator: "-")

@@ -135,8 +135,7 @@ struct DoctorCommand: AsyncParsableCommand {
 
     private func checkMembers(tls: TLS?, _ findings: inout Findings) async -> TimeoutCheck {
         var leaders = 0
-        var hidingServers: [String] = []
-        var permissiveServers: [String] = []
+        var versions: [(name: String, version: [Int])] = []
         var timings: [ServerTiming] = []
         var certificates = CertificateCheck()
         let servers = ServerProbe.servers(in: connection.connectString, tls: tls)
@@ -175,10 +174,7 @@ struct DoctorCommand: AsyncParsableCommand {
                     "\(server.name) is newer than the versions that zklock was tested with",
                     "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
             }
-            if response.version.map(ServerResponse.mayHideChildren) == true { hidingServers.append(server.name) }
-            if response.version.map(ServerResponse.mayDeleteWithoutPermission) == true {
-                permissiveServers.append(server.name)
-            }
+            if let version = response.version { versions.append((server.name, version)) }
             let settings = try? await ServerResponse(server.sendCommand("conf").text)
             var timing = await ServerTiming(of: server, settings: settings, mode: mode)
             timing.znodeCount = response["Node count"].flatMap { Int32($0) } ?? 0
@@ -191,12 +187,18 @@ struct DoctorCommand: AsyncParsableCommand {
                 )
             }
         }
+
+        func names(where isAffected: ([Int]) -> Bool) -> [String] {
+            versions.filter { isAffected($0.version) }.map(\.name)
+        }
+        let hidingServers = names(where: ServerResponse.mayHideChildren)
         if !hidingServers.isEmpty {
             findings.warning(
                 "\(hidingServers.joined(separator: ", ")): after a restart or rejoin, a server bug can hide the holder of a recreated path",
                 "use swift-zookeeper-locks 0.9.0 or later in all clients, which makes this rare, and check fencing tokens; "
                     + "see \"Server versions\" in the manual")
         }
+        let permissiveServers = names(where: ServerResponse.mayDeleteWithoutPermission)
         if !permissiveServers.isEmpty {
             findings.warning(
                 "\(permissiveServers.joined(separator: ", ")): any client may be able to delete a stored result or an "

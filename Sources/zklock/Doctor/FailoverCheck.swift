@@ -168,7 +168,8 @@ struct FailoverCheck {
 
     /// - Parameter wait: How long the followers wait for a silent leader, or `nil` if another server has stalled.
     private func survives(_ holder: Holder, afterSyncTimeout wait: Duration?) -> Bool {
-        let (step, available) = (holder.step(tick: configuredTick), holder.available(tick: configuredTick))
+        let step = holder.step(tick: configuredTick)
+        let available = holder.available(tick: configuredTick)
         // During the election, the probe can spend one attempt on the old leader.
         let start = wait.map { $0 + snapshot + min(step, .seconds(1)) * 1.5 } ?? step
         // The probe connects and commits twice, and then the session connects and commits.
@@ -194,7 +195,8 @@ struct FailoverCheck {
     private func shortestTimeout(afterSyncTimeout wait: Duration?) -> Duration? {
         // Recommend a margin, so that the next measurement does not lead to another warning.
         var slower = self
-        (slower.handshake, slower.write) = (handshake * 1.2, write * 1.2)
+        slower.handshake = handshake * 1.2
+        slower.write = write * 1.2
         let longest = ConnectionOptions.sessionTimeouts.upperBound
         return (1...longest.components.seconds).lazy.map { Duration.seconds($0) }.first { timeout in
             holders.allSatisfy { holder in

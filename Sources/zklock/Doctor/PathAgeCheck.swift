@@ -5,10 +5,14 @@ import ZooKeeperLocks
 enum PathAgeCheck {
     /// Searches breadth first, because the oldest paths are those of recipes, and not their many keys or results.
     static func findings(under root: NodePath, _ client: ZooKeeperClient) async -> [Finding] {
-        var (pending, findings, visited, isComplete) = ([root][...], [Finding](), 0, true)
+        var pending = [root][...]
+        var findings = [Finding]()
+        var visited = 0
+        var isComplete = true
         while !pending.isEmpty, visited < DeadlockCheck.maximumZnodes {
             let paths = pending.prefix(min(32, DeadlockCheck.maximumZnodes - visited))
-            (pending, visited) = (pending.dropFirst(paths.count), visited + paths.count)
+            pending = pending.dropFirst(paths.count)
+            visited += paths.count
             for read in paths.map({ path in Task { await visit(path, client) } }) {
                 let (finding, children) = await read.value
                 findings += finding.map { [$0] } ?? []

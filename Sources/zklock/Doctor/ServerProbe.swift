@@ -102,9 +102,10 @@ struct ServerResponse {
     /// The version's components, such as `[3, 9, 3]` for `3.9.3-c26634f…, built on …`.
     var version: [Int]? {
         guard let text = self["Zookeeper version"] else { return nil }
-        let numbers = text.prefix { $0 == "." || $0.isASCII && $0.isNumber }.split(separator: ".").compactMap {
-            Int($0)
+        let numericPart = text.prefix { character in
+            character == "." || (character.isASCII && character.isNumber)
         }
+        let numbers = numericPart.split(separator: ".").compactMap { Int($0) }
         return numbers.count >= 2 ? numbers : nil
     }
 

@@ -35,7 +35,8 @@ extension ServerTiming {
         func ticks(_ name: String) -> Duration? {
             settings?[name].flatMap { Int32($0) }.flatMap { count in duration("tickTime").map { $0 * count } }
         }
-        (syncTimeout, initTimeout) = (ticks("syncLimit"), ticks("initLimit"))
+        syncTimeout = ticks("syncLimit")
+        initTimeout = ticks("initLimit")
         if let shortest = duration("minSessionTimeout"), let longest = duration("maxSessionTimeout"),
             shortest <= longest
         {

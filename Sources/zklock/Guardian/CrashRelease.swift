@@ -14,7 +14,8 @@ struct CrashRelease {
 
     /// Call this in zklock, before the fork.
     init(_ plan: RunPlan) {
-        (configuration, holderDelay) = (plan.configuration, plan.crashReleaseDelay)
+        configuration = plan.configuration
+        holderDelay = plan.crashReleaseDelay
         configuration.logger = Logger(label: "zklock") { _ in SwiftLogNoOpLogHandler() }
         configuration.connectTimeout = .seconds(4)
     }

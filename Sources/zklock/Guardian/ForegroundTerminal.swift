@@ -43,7 +43,7 @@ struct ForegroundTerminal {
         guard current > 0, current != job else { return false }
         // An interactive command may put its own child groups in the foreground. Do not take the terminal from a group
         // that still exists, such as a shell that has reclaimed it in the meantime.
-        guard current == command || kill(-current, 0) != 0 && errno == ESRCH else { return false }
+        guard current == command || (kill(-current, 0) != 0 && errno == ESRCH) else { return false }
         give(to: job)
         return true
     }

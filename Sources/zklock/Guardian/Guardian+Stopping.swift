@@ -66,13 +66,17 @@ extension Guardian {
     mutating func stopAll() {
         guard let child else { return }
         stop.begin(at: BootTime.now)
-        // Signal the process group as a whole, as a terminal would. Then signal each process that has left the group.
-        if status == nil {
+
+        // While the command runs, signal its process group as a whole, as a terminal would.
+        let isCommandRunning = status == nil
+        if isCommandRunning {
             kill(-child, stopSignal)
             // A suspended process cannot handle the signal until it is resumed.
             kill(-child, SIGCONT)
         }
-        for entry in ProcessTree.current().descendants(of: getpid()) where entry.group != child || status != nil {
+        for entry in ProcessTree.current().descendants(of: getpid()) {
+            let wasSignalledWithGroup = isCommandRunning && entry.group == child
+            if wasSignalledWithGroup { continue }
             kill(entry.pid, stopSignal)
             kill(entry.pid, SIGCONT)
         }

@@ -140,7 +140,8 @@ struct Guardian {
                 // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants
                 // to stop them too.
                 guard number == SIGINT, !stop.hasBegun else { return }
-                (status, endedWithTerminal) = (number, false)
+                status = number
+                endedWithTerminal = false
                 ended(number)
             }
         case .resume:
@@ -170,13 +171,17 @@ struct Guardian {
     }
 
     private mutating func cancelStart() {
-        (start, signals, stop, isResigning) = (nil, [], StopPlan(), false)
+        start = nil
+        signals = []
+        stop = StopPlan()
+        isResigning = false
         notify(.notStarted)
     }
 
     private mutating func begin(_ start: GuardianRequest.Start) {
         crashRelease.hasStartedCommand = true
-        (stopSignal, waitsForAll) = (start.stopSignal, start.waitsForAll)
+        stopSignal = start.stopSignal
+        waitsForAll = start.waitsForAll
         setenv("ZKLOCK_PATH", start.path, 1)
         // This evaluates `NestedLock.all` while the environment still has the values set by the enclosing zklock.
         setenv(NestedLock.variable, NestedLock.nodes(and: start.otherNodes + [start.node]), 1)
@@ -261,8 +266,11 @@ struct Guardian {
         child = nil
         self.status = nil
         stop = StopPlan()
-        (isLost, isResigning) = (false, false)
-        (hadTerminal, endedWithTerminal, isWaitingForDescendants) = (false, false, false)
+        isLost = false
+        isResigning = false
+        hadTerminal = false
+        endedWithTerminal = false
+        isWaitingForDescendants = false
     }
 
     mutating func takeTerminalBack() {

@@ -7,7 +7,10 @@ struct LaunchFailure: Hashable, Sendable {
     let code: Int32
     let reason: String
 
-    private init(_ code: Int32, _ reason: String) { (self.code, self.reason) = (code, reason) }
+    private init(_ code: Int32, _ reason: String) {
+        self.code = code
+        self.reason = reason
+    }
 
     /// Creates a failure whose reason is the system's message for `code`, followed by `detail`.
     private init(_ code: Int32, detail: String?) {

@@ -12,7 +12,8 @@ enum HiddenPeriods {
         // An attempt may have left a full history.
         let known = status.runs.count < 10 ? .min : status.runs.last?.startTime.milliseconds ?? .min
         return status.runs.compactMap { run in
-            let (scheduled, start) = (run.scheduledTime.milliseconds, run.startTime.milliseconds)
+            let scheduled = run.scheduledTime.milliseconds
+            let start = run.startTime.milliseconds
             let end =
                 run.outcome == .running ? now.milliseconds : start + Int64((run.duration ?? .zero) / .milliseconds(1))
             // Ignore a run that had other periods.

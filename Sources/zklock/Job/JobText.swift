@@ -57,7 +57,8 @@ enum JobText {
     }
 
     private static func state(_ run: JobRun) -> String {
-        run.stop == nil ? run.outcome.rawValue : run.outcome == .running ? "stopping" : "stopped"
+        guard run.stop != nil else { return run.outcome.rawValue }
+        return run.outcome == .running ? "stopping" : "stopped"
     }
 
     private static func nextRun(_ status: JobStatus, now: Date) -> String {

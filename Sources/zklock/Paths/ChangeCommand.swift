@@ -69,10 +69,10 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             throw ValidationError("specify exactly one of --permits and --stripes")
         }
         guard !recursive || stripes == nil else { throw ValidationError("--recursive changes only permits") }
-        guard recursive || replacing == nil && !dryRun else {
+        if !recursive, replacing != nil || dryRun {
             throw ValidationError("--replacing and --dry-run need --recursive")
         }
-        guard replacing ?? 1 > 0 else { throw ValidationError("--replacing must be at least 1") }
+        if let replacing, replacing < 1 { throw ValidationError("--replacing must be at least 1") }
     }
 
     func run() async throws {

@@ -158,12 +158,14 @@ struct RecursiveChange: Sendable {
 
     private func needsChange(_ semaphore: SemaphoreTree.Member) -> Bool {
         semaphore.permits == permits
-            ? semaphore.reserved > 0 : semaphore.permits == previous ?? semaphore.permits
+            ? semaphore.reserved > 0 : semaphore.permits == (previous ?? semaphore.permits)
     }
 
     private func change(_ semaphores: [SemaphoreTree.Member], repeats: Bool) async -> [Attempt] {
         await withTaskGroup(of: Attempt.self) { group in
-            var (rest, attempts, running) = (semaphores[...], [Attempt](), 0)
+            var rest = semaphores[...]
+            var attempts = [Attempt]()
+            var running = 0
             while true {
                 while running < Self.maximumConcurrentChanges, !hasExpired, !Task.isCancelled,
                     let next = rest.popFirst()

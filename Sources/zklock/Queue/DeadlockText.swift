@@ -63,7 +63,7 @@ struct DeadlockText {
 
     /// Quotes `text` for a POSIX shell. Characters that would affect a terminal are written as octal escapes.
     private static func shellWord(_ text: String) -> String {
-        let isPlain = text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/-_.,:%".contains($0)) }
+        let isPlain = text.allSatisfy { $0.isASCIILetterOrDigit || "/-_.,:%".contains($0) }
         if isPlain { return text }
         let parts = text.unicodeScalars.map { scalar -> String in
             guard scalar.isTerminalControl else { return scalar == "'" ? #"'\''"# : String(scalar) }

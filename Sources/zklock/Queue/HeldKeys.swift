@@ -27,7 +27,7 @@ enum HeldKeys {
         let paths = names.prefix(maximumChecks).compactMap { try? queue.path.appending($0) }
         for path in paths where StoredClaims.isParentOfClaims(path) {
             guard let count = try? await client.exists(path)?.numChildren, count > 0,
-                (try? await StoredClaims(at: [queue.path], client: client))?.count ?? 0 > 0
+                let claims = try? await StoredClaims(at: [queue.path], client: client), claims.count > 0
             else { continue }
             Zklock.printMessage(
                 "\(queue.path) itself has no holder, but workers hold its items: list them with zklock ls --claims")

@@ -86,14 +86,15 @@ struct ListCommand: AsyncParsableCommand {
             (try await read($0), json ? "" : await noteIfMissing($0))
         }
         var queue = contents.queue
-        let (search, jobs) = (contents.search, contents.jobs)
+        let search = contents.search
+        let jobs = contents.jobs
         if jobs.contains(where: { $0.path == path }) {
             queue.others.removeAll(where: QueueSnapshot.jobNodeNames.contains)
         }
         let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
         // Next to items or results, the message that no locks are held would suggest that nothing was found.
-        let hasOnlyRecords =
-            search.locks.isEmpty && [contents.claims, contents.results].contains { $0?.count ?? 0 > 0 }
+        let hasRecords = [contents.claims, contents.results].compactMap { $0 }.contains { $0.count > 0 }
+        let hasOnlyRecords = search.locks.isEmpty && hasRecords
         if !onlyJobs, !isUndetermined, !hasOnlyRecords { show(queue, search, note: note) }
         if !jobs.isEmpty {
             let followsTable = !onlyJobs && !(queue.entries.isEmpty && search.locks.isEmpty)
@@ -178,7 +179,8 @@ struct ListCommand: AsyncParsableCommand {
     }
 
     private func show(_ queue: QueueSnapshot, _ search: LockSearchResult, note: String) {
-        let (locks, since) = (search.locks, search.holdingSince)
+        let locks = search.locks
+        let since = search.holdingSince
         let now = Int64(time(nil)) * 1000
         if json {
             let lines =

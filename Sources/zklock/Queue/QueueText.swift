@@ -9,11 +9,15 @@ enum QueueText {
         var rows = [["", "TOKEN", "IN QUEUE", "WHO", "NODE"]]
         let holderCount = queue.holders.count
         for (index, entry) in queue.entries.enumerated() {
-            rows.append([
-                index == 0 ? holds(queue, now) : index < holderCount ? "holds" : "\(index)",
-                "\(entry.fencingToken)", age(entry, now), describe(entry),
-                String(entry.node.name),
-            ])
+            let position: String =
+                if index == 0 {
+                    holds(queue, now)
+                } else if index < holderCount {
+                    "holds"
+                } else {
+                    "\(index)"
+                }
+            rows.append([position, "\(entry.fencingToken)", age(entry, now), describe(entry), String(entry.node.name)])
         }
         let heading = key(of: queue.path).map { "key: \($0)".sanitized + "\n" } ?? ""
         return heading + aligned(rows) + others(queue)

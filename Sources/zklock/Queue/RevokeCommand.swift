@@ -44,7 +44,7 @@ struct RevokeCommand: AsyncParsableCommand {
 
     mutating func validate() throws {
         path = try key.resolve(path)
-        guard reason?.utf8.count ?? 0 <= RevocationRequest.maximumReasonLength else {
+        if let reason, reason.utf8.count > RevocationRequest.maximumReasonLength {
             throw ValidationError("--reason must be at most \(RevocationRequest.maximumReasonLength) bytes long")
         }
     }

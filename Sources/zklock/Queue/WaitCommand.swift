@@ -84,7 +84,8 @@ struct WaitCommand: AsyncParsableCommand {
         let monitor = Task { [path, shared] () -> Bool in
             guard deadline == nil else { return false }
             let isBlocked = await NestedLock.detectSelfDeadlock(at: path, client) { queue in
-                queue.permits != nil ? .permits(1) : shared ? .read : .exclusive
+                if queue.permits != nil { return .permits(1) }
+                return shared ? .read : .exclusive
             }
             if isBlocked { waiting.cancel() }
             return isBlocked

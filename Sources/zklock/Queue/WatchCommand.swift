@@ -48,7 +48,8 @@ struct WatchCommand: AsyncParsableCommand {
         }
         // This session owns no znodes that other clients wait for, so Ctrl-C can safely kill the process at any time.
         try await ZooKeeperClient.with(try connection.configuration()) { client in
-            var view = WatchView(path: path, format: json ? .json : Terminal.canRedraw ? .screen : .lines)
+            let textFormat: WatchView.Format = Terminal.canRedraw ? .screen : .lines
+            var view = WatchView(path: path, format: json ? .json : textFormat)
             let sources = follow(client, continuation, ticks: view.format == .screen)
             defer { for source in sources { source.cancel() } }
             for await event in events {

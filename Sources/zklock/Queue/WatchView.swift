@@ -25,7 +25,10 @@ struct WatchView {
         var queue = queue
         // Only a one-off read of the queue fills in this field, so exclude it from the comparison.
         queue.holdingSince = nil
-        defer { (self.queue, disconnectedAt) = (queue, nil) }
+        defer {
+            self.queue = queue
+            disconnectedAt = nil
+        }
         return queue != self.queue || disconnectedAt != nil
     }
 

@@ -15,7 +15,10 @@ struct RecordSearch {
         let candidates: Int
 
         fileprivate init(_ heading: [String], json: Bool, limit: Int, candidates: Int) {
-            (rows, self.json, self.limit, self.candidates) = ([heading], json, limit, candidates)
+            rows = [heading]
+            self.json = json
+            self.limit = limit
+            self.candidates = candidates
         }
 
         var table: String { rows.count > 1 ? QueueText.aligned(rows) : "" }
@@ -48,7 +51,7 @@ struct RecordSearch {
     func claims(item: String?, json: Bool, limit: Int, _ client: ZooKeeperClient) async throws -> Listing {
         let claims: StoredClaims
         // An item has no znode directly under its batch's path, although it can have the name of one.
-        if let parent = root.parent, !rootExists || item != nil && batches.isSubset(of: [parent]) {
+        if let parent = root.parent, !rootExists || (item != nil && batches.isSubset(of: [parent])) {
             claims = try await StoredClaims(item: item ?? String(root.name), at: parent, client: client)
         } else {
             claims = try await StoredClaims(at: batches, client: client)

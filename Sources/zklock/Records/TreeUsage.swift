@@ -46,14 +46,15 @@ struct TreeUsage: Sendable {
         func share(_ size: Size) -> Double {
             max(Double(size.znodes) / Double(total.znodes), Double(size.bytes) / Double(max(1, total.bytes)))
         }
-        return sizes.filter { share($0.value) >= 0.01 && ($0.key == root || !isInsideRecipe($0.key, $0.value)) }
+        return sizes.filter { share($0.value) >= 0.01 }
+            .filter { $0.key == root || !isInsideRecipe($0.key, $0.value) }
             .sorted { (share($1.value), $0.key.string) < (share($0.value), $1.key.string) }
             .prefix(Self.maximumRows).sorted { $0.key.string < $1.key.string }.map { ($0.key, $0.value) }
     }
 
     private func isInsideRecipe(_ path: NodePath, _ size: Size) -> Bool {
         let batches = sequence(first: path, next: \.parent).prefix(3).compactMap(StoredClaims.recipe)
-        return size.znodes == size.results || batches.contains { sizes[$0]?.items ?? 0 > 0 }
+        return size.znodes == size.results || batches.compactMap { sizes[$0] }.contains { $0.items > 0 }
     }
 
     var table: String {

@@ -75,7 +75,7 @@ struct CommandOptions: ParsableArguments {
             "--release-after-crash must be at most 10 minutes")
         try require(!(quiet && verbose), "use either --quiet or --verbose, not both")
         try require(
-            label?.utf8.count ?? 0 <= Owner.maximumLabelLength,
+            (label?.utf8.count ?? 0) <= Owner.maximumLabelLength,
             "--label must be at most \(Owner.maximumLabelLength) bytes long")
     }
 
@@ -102,7 +102,7 @@ struct CommandOptions: ParsableArguments {
     func plan(_ connection: ConnectionOptions) throws -> RunPlan {
         let killAfter = killAfter ?? Self.defaultKillAfter
         let sessionTimeout = max(ConnectionOptions.defaultSessionTimeout, killAfter * 6)
-        let reporter = StatusReporter(quiet ? .silent : verbose ? .verbose : .normal)
+        let reporter = if quiet { StatusReporter(.silent) } else { StatusReporter(verbose ? .verbose : .normal) }
         var configuration = try connection.configuration(
             sessionTimeout: min(sessionTimeout, .seconds(600)), isVerbose: verbose, isQuiet: quiet)
         // Require this much lease time at the grant. With less, the command would be stopped as soon as it started.

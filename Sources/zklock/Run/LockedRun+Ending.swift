@@ -44,7 +44,12 @@ extension LockedRun {
     mutating func rejoinElection() {
         for timer in fallbackKillTimers { TimerThread.leaseDeadlines.cancel(timer) }
         guardian.stopDeadlineUpdates()
-        (loss, isStopping, queue, ownNode, fallbackKillTimers, usedFallbackKill) = (nil, false, nil, nil, [], false)
+        loss = nil
+        isStopping = false
+        queue = nil
+        ownNode = nil
+        fallbackKillTimers = []
+        usedFallbackKill = false
         isAnnounced = false
         reporter.error("\(plan.path): waiting to be elected again")
         waitStart = .now

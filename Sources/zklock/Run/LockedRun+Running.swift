@@ -143,7 +143,7 @@ extension LockedRun {
             commandStatus = status
             reporter.detail("the command exited with status \(status.exitCode)")
             // A SIGINT sent by zklock did not come from the terminal, so it must not interrupt the rest of the job.
-            let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT
+            let isOwnSignal = interruption == SIGINT || (isStopping && plan.stopSignal.number == SIGINT)
             let ending = RunOutcome(status, hadTerminal: hadTerminal && (isInterruptedAtTerminal || !isOwnSignal))
             let isInterrupted =
                 interruption != nil || isInterruptedAtTerminal || ending == .interrupted(signalsJob: true)

@@ -55,7 +55,7 @@ extension LockedRun {
     }
 
     private func requestsTermination(_ number: Int32) -> Bool {
-        Self.terminationSignals.contains(number) || [SIGHUP, SIGQUIT].contains(number) && mustStop
+        Self.terminationSignals.contains(number) || ([SIGHUP, SIGQUIT].contains(number) && mustStop)
     }
 
     /// Whether the command has to stop, even if the guardian has not reported that yet.

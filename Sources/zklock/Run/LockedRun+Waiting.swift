@@ -108,10 +108,12 @@ extension LockedRun {
         positions[position.node.parent ?? plan.path] = position
         let blocked = plan.paths.compactMap { positions[$0] }.first { $0.ahead > 0 } ?? position
         let previousPath = awaitedPath
-        (ownNode, ahead) = (blocked.node, blocked.ahead)
+        ownNode = blocked.node
+        ahead = blocked.ahead
         if awaitedPath != previousPath {
             queueObserver?.cancel()
-            (queueObserver, queue) = (nil, nil)
+            queueObserver = nil
+            queue = nil
         }
         guard lease == nil, blocked.ahead > 0 else { return }
         if position.ahead > 0 { reporter.detail("\(position.ahead) ahead of \(position.node)") }
@@ -192,7 +194,7 @@ extension LockedRun {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
         // A `--try` run reaches this point only after a response from the servers, so its timeout always means a
         // conflict.
-        let isConflict = plan.timeout == .zero || hasWaited && client?.state == .connected
+        let isConflict = plan.timeout == .zero || (hasWaited && client?.state == .connected)
         if plan.conflictExitCode == 0, !isConflict {
             reporter.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
             return RunOutcome(.failed)

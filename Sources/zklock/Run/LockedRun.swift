@@ -159,7 +159,11 @@ struct LockedRun {
         case .guardian(let report): return pendingOutcome == nil ? await handleGuardianReport(report) : nil
         case .lease(let event, let lease): if lease === self.lease { return handleLeaseEvent(event) }
         case .suspensionDelayElapsed: if isSuspended { resume() }
-        case .fallbackKill: if loss != nil || earlyEnd != nil { (usedFallbackKill, isStopping) = (true, true) }
+        case .fallbackKill:
+            if loss != nil || earlyEnd != nil {
+                usedFallbackKill = true
+                isStopping = true
+            }
         case .holdForElapsed: return pendingOutcome
         case .mustEndEarly(let reason): stopCommand(because: reason)
         case .periodSkipped(let outcome): return skipPeriod(outcome)

@@ -10,7 +10,8 @@ struct NestedLock: Hashable, Sendable {
     /// Returns `nil` if `node` is not a valid znode path with a parent.
     private init?(node: Substring) {
         guard let node = try? NodePath(String(node)), let path = node.parent else { return nil }
-        (self.path, self.node) = (path, node)
+        self.path = path
+        self.node = node
     }
 
     /// The environment variable that lists the znodes of all enclosing locks, one per line.

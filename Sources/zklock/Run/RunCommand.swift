@@ -157,7 +157,7 @@ struct RunCommand: ParsableCommand {
         }
         guard !(shared && permits != nil) else { throw ValidationError("use either --shared or --permits, not both") }
         // Both would store data that prevents the deletion of the key's path.
-        guard key.key.isEmpty || permits == nil && oncePer == nil else {
+        if !key.key.isEmpty, permits != nil || oncePer != nil {
             throw ValidationError("--key cannot be combined with \(permits == nil ? "--once-per" : "--permits")")
         }
         if let permits {
@@ -234,7 +234,7 @@ struct RunCommand: ParsableCommand {
         guard case .cron(let expression) = oncePer, let zone = expression.zone else {
             return oncePer.map { RunSchedule(interval: $0, zone: timeZone) }
         }
-        guard timeZone ?? zone == zone else {
+        if let timeZone, timeZone != zone {
             throw ValidationError("the cron expression already specifies the time zone \(zone): remove --time-zone")
         }
         return RunSchedule(interval: .cron(expression), zone: zone)
@@ -248,7 +248,8 @@ struct RunCommand: ParsableCommand {
         guard !also.contains(.root) else {
             throw ValidationError("--also: / cannot be a lock: specify a path below it")
         }
-        let (limit, bytes) = (Self.maximumOtherLocks, also.map(\.string.utf8.count).reduce(0, +))
+        let limit = Self.maximumOtherLocks
+        let bytes = also.map(\.string.utf8.count).reduce(0, +)
         guard also.count <= limit.count, bytes <= limit.bytes else {
             throw ValidationError(
                 "--also accepts at most \(limit.count) paths with \(limit.bytes) bytes in total, "

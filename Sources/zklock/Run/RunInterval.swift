@@ -39,7 +39,8 @@ enum CalendarUnit: String, Sendable {
     func interval(containing time: Int) -> Range<Int> {
         // Search instead of calling `mktime`, because a change of the clocks can skip or repeat midnight.
         func start(ofPeriod number: Int) -> Int {
-            var (before, after) = (time - 33 * 86_400, time + 33 * 86_400)
+            var before = time - 33 * 86_400
+            var after = time + 33 * 86_400
             while after - before > 1 {
                 let middle = before + (after - before) / 2
                 if self.number(at: middle) < number { before = middle } else { after = middle }
@@ -51,7 +52,8 @@ enum CalendarUnit: String, Sendable {
     }
 
     private func number(at time: Int) -> Int {
-        var (time, local) = (time, tm())
+        var time = time
+        var local = tm()
         localtime_r(&time, &local)
         let day = (time + local.tm_gmtoff) / 86_400
         return switch self {

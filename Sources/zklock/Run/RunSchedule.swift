@@ -35,7 +35,8 @@ struct RunSchedule {
         firing.surroundings =
             period(containing: times.lowerBound - 1000).times
             .lowerBound..<period(containing: times.upperBound).times.upperBound
-        (firing.time, firing.requester) = (requester == nil ? time : nil, requester)
+        firing.time = requester == nil ? time : nil
+        firing.requester = requester
         // Some versions of cron fire in this zone, and others only pass the variable on.
         if zone == nil, let name = Environment["CRON_TZ"],
             RunSchedule(interval: interval, zone: name).period(containing: time).times != times

@@ -14,7 +14,8 @@ enum SystemTimeZone {
 
     /// Returns the offset of the process's current time zone at an instant, which is in milliseconds since 1970.
     static func secondsFromUTC(at instant: Int64) -> Int {
-        var (time, local) = (Int(instant / 1000), tm())
+        var time = Int(instant / 1000)
+        var local = tm()
         localtime_r(&time, &local)
         return local.tm_gmtoff
     }

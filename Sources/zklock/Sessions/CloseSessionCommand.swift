@@ -73,7 +73,8 @@ struct CloseSessionCommand: AsyncParsableCommand {
                 }
                 lastProblem = nil
             } catch {
-                if exchange(&lastProblem, with: "\(error)") != lastProblem {
+                let previousProblem = exchange(&lastProblem, with: "\(error)")
+                if previousProblem != lastProblem {
                     Zklock.printMessage("session file \(path): \(error)")
                 }
                 try await Task.sleep(for: .seconds(1))
