@@ -96,7 +96,7 @@ struct Options: ParsableArguments {
         )
         try validatePartition(require)
         try require(tickTime == nil || servers != nil, "--tick-time requires --servers")
-        try require(tickTime ?? .seconds(1) > .zero, "--tick-time 0: must be greater than zero")
+        if let tickTime { try require(tickTime > .zero, "--tick-time 0: must be greater than zero") }
         if let sessionTimeout {
             try require(
                 sessionTimeout >= .seconds(1) && sessionTimeout <= .seconds(600),

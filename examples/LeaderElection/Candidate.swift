@@ -54,7 +54,8 @@ struct Candidate: AsyncParsableCommand {
             }
             return file
         }
-        let (service, configuration) = (self, try clientConfiguration())
+        let service = self
+        let configuration = try clientConfiguration()
         let task = Task {
             try await ZooKeeperClient.with(configuration) { client in
                 try await service.participate(client) { Terminal.write($0 + "\n", to: output ?? STDOUT_FILENO) }

@@ -45,7 +45,8 @@ enum FairnessChecker {
                 if let previous, previous != contender { add(.gaveUp(previous)) }
                 add(entered)
             case .acquired:
-                (waiting[event.worker], holding[event.worker]) = (nil, contender)
+                waiting[event.worker] = nil
+                holding[event.worker] = contender
                 grantTimes[contender] = event.instant
                 add(entered)
                 add(.granted(contender, token: FencingToken(rawValue: place.token), validUntil: nil))

@@ -28,7 +28,9 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, buyers, faults) = (options, buyers, faults)
+        let options = options
+        let buyers = buyers
+        let faults = faults
         let report = Report(isJSON: options.json)
         let verdict = try await untilInterrupted {
             try await options.open { sale, processes, shops in

@@ -29,7 +29,9 @@ struct Herd: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (waiters, servers, report) = (waiters, servers, Report(isJSON: json))
+        let waiters = waiters
+        let servers = servers
+        let report = Report(isJSON: json)
         try await untilInterrupted {
             try await ExampleEnvironment.with(servers: servers) { environment in
                 report.showProgress("connecting \(waiters) waiters")

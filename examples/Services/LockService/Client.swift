@@ -40,7 +40,10 @@ struct Client {
             }
             let reply = await send(.GET, "/\(lock)/claims/\(claim.claim)?wait=5", secret: secret)
             if reply?.status == 410 || reply?.status == 404 { return nil }
-            if let reply, let next = reply.claim { (claim, certainUntil) = (next, reply.certainUntil) }
+            if let reply, let next = reply.claim {
+                claim = next
+                certainUntil = reply.certainUntil
+            }
         }
         claim.secret = secret
         // A long poll uses up the promised time when it is counted from the request, so the claim is renewed first.

@@ -39,9 +39,11 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (report, servers, clients, instances, seconds) = (
-            Report(isJSON: json), servers, clients, instances, seconds
-        )
+        let report = Report(isJSON: json)
+        let servers = servers
+        let clients = clients
+        let instances = instances
+        let seconds = seconds
         let verdict = try await untilInterrupted {
             try await ExampleEnvironment.with(servers: servers) { environment in
                 // Use fixed ports so that restarted instances keep their addresses.
@@ -120,7 +122,7 @@ final class HolderChecker: Sendable {
         state.withLock { state in
             state.verdict.grants += 1
             if let holder = state.holders[lock], holder.certainUntil > .now { state.verdict.doubleHolders += 1 }
-            if token <= state.tokens[lock] ?? 0 { state.verdict.tokensOutOfOrder += 1 }
+            if token <= (state.tokens[lock] ?? 0) { state.verdict.tokensOutOfOrder += 1 }
             state.tokens[lock] = token
             state.holders[lock] = Holder(client: client, token: token, certainUntil: certainUntil)
         }

@@ -56,7 +56,10 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (report, servers, instances, port) = (Report(isJSON: json), servers, instances, port)
+        let report = Report(isJSON: json)
+        let servers = servers
+        let instances = instances
+        let port = port
         try await untilInterrupted {
             try await ExampleEnvironment.with(servers: servers) { environment in
                 try await Settings.run(instances, from: port, at: environment) { _, addresses in

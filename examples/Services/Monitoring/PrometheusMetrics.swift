@@ -45,7 +45,8 @@ final class PrometheusMetrics: MetricsFactory {
             let escaped = value.replacing("\\", with: #"\\"#).replacing("\"", with: #"\""#)
             return "\(name)=\"\(escaped.replacing("\n", with: #"\n"#))\""
         }
-        let (name, key) = (label.replacing(".", with: "_"), labels.joined())
+        let name = label.replacing(".", with: "_")
+        let key = labels.joined()
         return families.withLock { families in
             let series = families[name]?[key] ?? Series(kind, labels: labels)
             families[name, default: [:]][key] = series
@@ -67,7 +68,10 @@ private final class Series: CounterHandler, MeterHandler, RecorderHandler, Timer
     /// For a histogram, `value` is the sum of the observations.
     private let state = Mutex((value: 0.0, buckets: Series.bounds.map { _ in 0 }))
 
-    init(_ kind: Kind, labels: [String]) { (self.kind, self.labels) = (kind, labels) }
+    init(_ kind: Kind, labels: [String]) {
+        self.kind = kind
+        self.labels = labels
+    }
 
     func increment(by amount: Double) { state.withLock { $0.value += amount } }
     func increment(by amount: Int64) { increment(by: Double(amount)) }

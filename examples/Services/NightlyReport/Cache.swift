@@ -35,7 +35,8 @@ final class Cache: Sendable {
         let (answers, slowest) = try await withThrowingTaskGroup(of: (Int, Duration).self) { group in
             for _ in 0..<readers {
                 group.addTask {
-                    var (answers, slowest) = (0, Duration.zero)
+                    var answers = 0
+                    var slowest = Duration.zero
                     while ContinuousClock.now < end {
                         let start = ContinuousClock.now
                         _ = try await self.value()

@@ -40,7 +40,9 @@ struct CacheCommand: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, instances, usesLock) = (environment, instances, !withoutLock)
+        let options = environment
+        let instances = instances
+        let usesLock = !withoutLock
         let job = InstanceAssignment.Job.cache(readers: readers, seconds: seconds, servesStale: stale)
         let verdict = try await untilInterrupted {
             try await options.with { environment in
@@ -60,7 +62,8 @@ struct CacheCommand: AsyncParsableCommand, Sendable {
     }
 
     private func served(_ messages: AsyncStream<ProcessPool.Output<Message>>, by count: Int) async -> Verdict {
-        var (verdict, done) = (Verdict(), 0)
+        var verdict = Verdict()
+        var done = 0
         for await output in messages {
             guard case .served(let answers, let slowest) = output.message else { continue }
             verdict.answers += answers

@@ -28,9 +28,10 @@ struct ReportCommand: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, instances, usesLock, report) = (
-            environment, instances, !withoutLock, ExampleSupport.Report(isJSON: json)
-        )
+        let options = environment
+        let instances = instances
+        let usesLock = !withoutLock
+        let report = ExampleSupport.Report(isJSON: json)
         let computed = try await untilInterrupted {
             try await options.with { environment in
                 let database = try environment.openDatabase()
@@ -54,7 +55,8 @@ struct ReportCommand: AsyncParsableCommand, Sendable {
     private func follow(
         _ messages: AsyncStream<ProcessPool.Output<Message>>, _ processes: ProcessPool, _ report: ExampleSupport.Report
     ) async {
-        var (killed, done) = (Int?.none, Set<Int>())
+        var killed = Int?.none
+        var done = Set<Int>()
         for await output in messages where output.number != killed {
             let index = output.number
             switch output.message {

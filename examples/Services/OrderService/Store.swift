@@ -45,7 +45,8 @@ struct Store: Sendable {
             let known: SQLRequest<Int> = "SELECT 1 FROM sales WHERE sku = \(order.sku) AND id = \(order.id)"
             guard try known.fetchOne(db) == nil else { return .alreadyOrdered }
             let pieces: SQLRequest<Int> = "SELECT pieces FROM products WHERE sku = \(order.sku)"
-            return try pieces.fetchOne(db) ?? 0 > 0 ? .inStock : .soldOut
+            let stock = try pieces.fetchOne(db) ?? 0
+            return stock > 0 ? .inStock : .soldOut
         }
     }
 

@@ -32,7 +32,8 @@ enum Order: Sendable {
     /// pairs between the same two accounts, in opposite directions.
     static func all(payments: Int) -> [Order] {
         (0..<payments).flatMap { number -> [Order] in
-            let (one, other) = (number / 2 % accounts, (number / 2 + 1) % accounts)
+            let one = number / 2 % accounts
+            let other = (number / 2 + 1) % accounts
             return [
                 .payment(key: "payment-\(number)", account: number * 5 % accounts, article: number * 7 % articles),
                 number % 2 == 0

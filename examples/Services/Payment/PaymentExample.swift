@@ -38,7 +38,10 @@ struct PaymentExample: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, payments, instances, usesLocks) = (environment, payments, instances, !withoutLocks)
+        let options = environment
+        let payments = payments
+        let instances = instances
+        let usesLocks = !withoutLocks
         let report = Report(isJSON: json)
         let verdict = try await untilInterrupted {
             try await options.with { environment in
@@ -66,7 +69,9 @@ struct PaymentExample: AsyncParsableCommand, Sendable {
     ) async
         -> Double
     {
-        var (finished, slowest, isKilled) = (0, 0.0, false)
+        var finished = 0
+        var slowest = 0.0
+        var isKilled = false
         for await output in messages {
             let index = output.number
             switch output.message {

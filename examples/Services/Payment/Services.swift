@@ -25,8 +25,10 @@ struct Services: Sendable {
     }
 
     func verdict(payments: Int, slowestTransfer: Double, seconds: Double) async throws -> Verdict {
-        let (paid, declined) = (try await orders.count(.paid), try await orders.count(.declined))
-        let (pieces, cents) = (try await stock.values(), try await accounts.values())
+        let paid = try await orders.count(.paid)
+        let declined = try await orders.count(.declined)
+        let pieces = try await stock.values()
+        let cents = try await accounts.values()
         return Verdict(
             paid: paid, declined: declined, undecided: payments - paid - declined,
             missingPieces: Order.articles * Order.opening.pieces - pieces.reduce(0, +) - paid,

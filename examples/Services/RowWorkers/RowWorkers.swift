@@ -44,7 +44,10 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, rows, workers, usesClaims) = (environment, rows, workers, !withoutClaims)
+        let options = environment
+        let rows = rows
+        let workers = workers
+        let usesClaims = !withoutClaims
         let report = Report(isJSON: json)
         let verdict = try await untilInterrupted {
             try await options.with { environment in
@@ -71,7 +74,8 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
     {
         let start = ContinuousClock.now
         var resumesAt: ContinuousClock.Instant?
-        var (isKilled, isStopped) = (false, false)
+        var isKilled = false
+        var isStopped = false
         while true {
             let done = try await table.doneCount()
             report.showProgress("\(done) of \(rows) rows are done")

@@ -22,7 +22,8 @@ final class HostNames: Sendable {
 
     /// - Throws: ``Unavailable`` if a process in such a namespace cannot be started, or cannot resolve the names.
     init(for proxies: [FaultProxy], in directory: String) async throws {
-        (self.proxies, self.directory) = (proxies, directory)
+        self.proxies = proxies
+        self.directory = directory
         moves = Mutex(proxies.map { _ in 0 })
         try Data("hosts: files\n".utf8).write(to: URL(filePath: "\(directory)/nsswitch.conf"))
         try Data().write(to: URL(filePath: "\(directory)/hosts"))

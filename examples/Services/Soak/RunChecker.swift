@@ -138,7 +138,9 @@ struct RunChecker {
     /// - Returns: The number of transactions that entered or left the queues of several keys, and how often the path of
     ///   a key was created after it had been deleted.
     static func keyStatistics(in log: TransactionLog) -> (groupedTransactions: Int, recreatedPaths: Int) {
-        var (grouped, recreated, deleted) = (0, 0, Set<String>())
+        var grouped = 0
+        var recreated = 0
+        var deleted = Set<String>()
         func isKey(_ path: String) -> Bool { parent(of: path) == Paths.keys }
         for transaction in log.transactions where transaction.isCommitted && !transaction.endsSession {
             let queues = (transaction.created + transaction.deleted).compactMap(parent(of:)).filter(isKey)

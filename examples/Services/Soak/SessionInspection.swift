@@ -23,7 +23,8 @@ struct SessionInspection {
     }
 
     private func owned(under roots: [NodePath]) async throws -> [NodePath] {
-        var (pending, owned) = (roots, [NodePath]())
+        var pending = roots
+        var owned = [NodePath]()
         while !pending.isEmpty {
             let batch = pending.suffix(Self.maximumConcurrentReads)
             pending.removeLast(batch.count)

@@ -106,7 +106,10 @@ struct Soak: AsyncParsableCommand, Sendable {
         defer { if !isKept { try? FileManager.default.removeItem(atPath: directory) } }
         var verdict = try await verdict(in: directory)
         // A seed repeats the faults but not their timing, so only the journals can explain a violation.
-        if !verdict.violations.isEmpty { (isKept, verdict.journals) = (true, directory) }
+        if !verdict.violations.isEmpty {
+            isKept = true
+            verdict.journals = directory
+        }
         return verdict
     }
 
@@ -114,7 +117,9 @@ struct Soak: AsyncParsableCommand, Sendable {
         var servers = TestEnsemble.Configuration()
         if tls { servers.member.tls = .mutual }
         if productionTiming {
-            (servers.tickTime, servers.initLimit, servers.syncLimit) = (.milliseconds(500), 40, 3)
+            servers.tickTime = .milliseconds(500)
+            servers.initLimit = 40
+            servers.syncLimit = 3
             servers.member.additionalSettings = ["maxSessionTimeout": "40000", "forceSync": "yes"]
         }
         Snapshots.configure(&servers.member)

@@ -89,7 +89,8 @@ struct TransactionLog {
         // create, create2, createContainer, createTTL
         case 1, 15, 19, 21:
             let node = file.string()
-            // The contender that creates a path also creates, deletes and recreates its own znode.
+            // The contender that creates a path also creates, deletes and recreates its own znode. That counts as
+            // one creation, so the second create cancels the deletion.
             if let index = transaction.deleted.lastIndex(of: node), transaction.created.contains(node) {
                 transaction.deleted.remove(at: index)
             } else {
@@ -107,7 +108,8 @@ struct TransactionLog {
                 let type = file.int32()
                 // A failed transaction changes nothing, but the operations ahead of the error are logged unchanged.
                 guard type != -1 else {
-                    (transaction.created, transaction.deleted) = ([], [])
+                    transaction.created = []
+                    transaction.deleted = []
                     return
                 }
                 let length = Int(max(0, file.int32()))

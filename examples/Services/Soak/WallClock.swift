@@ -19,7 +19,8 @@ struct WallClock {
     /// - Returns: The end of that millisecond.
     func instant(of time: Int64) -> ContinuousClock.Instant? {
         // Binary search for the last reading at or before `time`.
-        var (low, high) = (0, readings.count)
+        var low = 0
+        var high = readings.count
         while low < high {
             let middle = (low + high) / 2
             if readings[middle].wall <= time { low = middle + 1 } else { high = middle }

@@ -10,7 +10,8 @@ extension Work {
 
     /// Recreates the path of one of the worker's keys, and often holds it for long enough to span a server's restart.
     func reuseKey(_ index: Int, _ random: inout SeededGenerator) async throws {
-        let (lock, key) = (try client.keyedLock(Paths.reusedKeys), "\(assignment.number)-\(index)")
+        let lock = try client.keyedLock(Paths.reusedKeys)
+        let key = "\(assignment.number)-\(index)"
         let longest = min(.seconds(Double.random(in: 5...25, using: &random)), assignment.end - .now)
         try await Task.sleep(for: .milliseconds(Int.random(in: 0...120, using: &random)))
         try await attempt([lock.path(of: key).string], for: Bool.random(using: &random) ? longest : .zero) { body in
@@ -23,7 +24,8 @@ extension Work {
         try await Task.sleep(for: .seconds(1))
         var configuration = try assignment.environment.configuration("soak")
         configuration.servers = String(configuration.servers.split(separator: ",").shuffled(using: &random)[0])
-        (configuration.connectTimeout, configuration.logger.logLevel) = (.seconds(1), .critical)
+        configuration.connectTimeout = .seconds(1)
+        configuration.logger.logLevel = .critical
         try await ZooKeeperClient.with(configuration) { other in
             let lock = try other.keyedLock(Paths.reusedKeys)
             await withDiscardingTaskGroup { group in

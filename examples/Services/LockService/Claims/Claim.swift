@@ -64,7 +64,8 @@ struct Claim: Sendable {
     var promisedTime: Duration { promisedUntil.map { max(.zero, $0 - .now) } ?? .zero }
 
     func accepts(_ secret: String) -> Bool {
-        let (one, other) = (Array(self.secret.utf8), Array(secret.utf8))
+        let one = Array(self.secret.utf8)
+        let other = Array(secret.utf8)
         guard one.count == other.count else { return false }
         // Compare in constant time, so that the timing does not reveal where the first difference is.
         return zip(one, other).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0

@@ -19,7 +19,8 @@ struct Server: Sendable {
     /// - Parameter onStart: Called with the port once the server accepts connections.
     func run(until signals: [UnixSignal], onStart: @escaping @Sendable (Int) -> Void) async throws {
         let name = String(UUID().uuidString.lowercased().prefix(8))
-        let (store, metrics) = (LockStore(client: client), ServiceMetrics())
+        let store = LockStore(client: client)
+        let metrics = ServiceMetrics()
         let manager = ClaimManager(
             instance: name, store: store, limits: settings.limits, metrics: metrics, logger: logger)
         let routes = Routes(

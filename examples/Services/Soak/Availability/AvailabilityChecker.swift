@@ -30,7 +30,8 @@ struct AvailabilityChecker {
     private var fatalStall: Duration { sessionTimeout * 2 / 3 }
 
     func check() -> (statistics: AvailabilityStatistics, violations: [String]) {
-        var (statistics, violations) = (AvailabilityStatistics(), [String]())
+        var statistics = AvailabilityStatistics()
+        var violations = [String]()
         for holder in evidence.holders {
             for hold in holder.holds where hold.isLost {
                 if let excuse = excuse(for: hold, of: holder, at: hold.time.upperBound) {
@@ -66,9 +67,9 @@ struct AvailabilityChecker {
 
     private func needsFailover(_ injection: Injection) -> Bool {
         // An old address never responds again.
-        injection.fault == .changeAddresses
-            || (injection.fault.effect == .stallsServer || injection.fault.silencesLeader)
-                && injection.time.length >= fatalStall
+        if injection.fault == .changeAddresses { return true }
+        let isStall = injection.fault.effect == .stallsServer || injection.fault.silencesLeader
+        return isStall && injection.time.length >= fatalStall
     }
 
     /// Returns the first condition that does not hold for a loss at `time`, or `nil` if that loss would be needless.
@@ -143,7 +144,8 @@ extension Range<Duration> {
 extension [Range<Duration>] {
     /// Returns how much of `window` is covered by at least one of the periods.
     fileprivate func length(in window: Range<Duration>) -> Duration {
-        var (total, rest) = (Duration.zero, window)
+        var total = Duration.zero
+        var rest = window
         for period in filter(window.overlaps).sorted(by: { $0.lowerBound < $1.lowerBound }) {
             let part = period.clamped(to: rest)
             total += part.length

@@ -41,7 +41,9 @@ extension AvailabilityEvidence.Holder {
     /// - Parameter ports: The port of each server.
     init(name: String, lines: [JournalLine], start: ContinuousClock.Instant, ports: [Int]) {
         self.init(name: name)
-        var (granted, overloaded, now) = (Duration?.none, Duration?.none, Duration.zero)
+        var granted = Duration?.none
+        var overloaded = Duration?.none
+        var now = Duration.zero
         var isShuttingDown = false
         func endHold(isLost: Bool) {
             if let start = granted.take() { holds.append(.init(time: start..<now, isLost: isLost)) }

@@ -19,7 +19,8 @@ struct Witness: Sendable {
     func delays(until end: ContinuousClock.Instant) async throws -> [Range<Duration>] {
         var write = Transaction()
         write.check(.root)
-        var (delays, due) = ([Range<Duration>](), Duration.zero)
+        var delays = [Range<Duration>]()
+        var due = Duration.zero
         func endPeriod() {
             let now = ContinuousClock.now - start
             if now - due >= configuration.sessionTimeout / 100 { delays.append(due..<now) }
