@@ -30,7 +30,9 @@ struct TimetablePolicy: Sendable {
         let now = position.now
         if let stored, !stored.isExternal {
             if matches(stored) {
-                if let since = stored.since { return min(since, now) }
+                // An added jitter can announce a period from before the start, which then belongs to the schedule too.
+                let beforeAnnounced = (stored.next ?? .max) - 1
+                if let since = stored.since { return min(since, position.reached, beforeAnnounced) }
             } else if let due = stored.due, now < due {
                 // The new schedule includes its own waiting period, and a current one that replaces the announced one.
                 guard let current = position.current, stored.announces(periodUpTo: current.start) else {

@@ -107,6 +107,16 @@ import ZooKeeperTestKit
         #expect(job.periods.all == [january(5, 1)])
     }
 
+    @Test func periodThatAnAddedJitterAnnouncesIsReportedIfItIsMissed() async throws {
+        try await job.run(until: january(5, 2, 1), on: .daily(hour: 1, in: .gmt))
+        try await job.run(until: january(5, 2, 10))
+        try await job.run(until: january(5, 2, 20), options())
+        #expect(try await status().nextScheduledTime == january(5, 2))
+        job.clock.now = january(5, 3)
+        try await job.run(until: january(5, 4), options())
+        #expect(await job.lines(containing: "missed").count == 1)
+    }
+
     @Test func periodThatARequestedRunPassesOverIsReported() async throws {
         try await job.run(until: january(5, 4), options())
         try await job.ensemble.with { try await $0.jobControl(job.path).requestRun() }
