@@ -12,7 +12,7 @@ struct RequestBacklog {
         case resuming
     }
 
-    /// A lower limit would reduce the throughput with a round trip of 50 ms, and a higher one would delay heartbeats.
+    /// It allows about 80,000 requests a second with a round trip of 50 ms. A higher limit would delay heartbeats more.
     static let countLimit: Int = 4096
     /// The limit on the sum of ``Request/bufferedSize``. The last request may exceed it, so that one of any size fits.
     static let byteLimit: Int = 2 << 20

@@ -5,7 +5,7 @@ extension Logger {
     /// Logs a message on a dedicated logging thread, because a log handler may block, for example on a full pipe.
     ///
     /// Blocking must not delay the event loop, which keeps all sessions alive, or the timer thread, which renews their
-    /// leases.
+    /// leases. Only a task therefore checks the log level itself.
     package func report(
         _ level: Level, _ message: Message, metadata: Metadata = [:], file: String = #fileID,
         function: String = #function, line: UInt = #line

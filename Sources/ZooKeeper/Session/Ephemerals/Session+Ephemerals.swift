@@ -38,7 +38,7 @@ extension Session {
         }
     }
 
-    /// Sends a request like ``perform(_:deadline:)``, and counts its ephemeral znodes. If there is no room for them,
+    /// Sends a request like ``perform(_:deadline:isUnrepeatable:)``, and counts its ephemeral znodes. If there is no room for them,
     /// first checks whether other clients have deleted some of the counted znodes.
     func performCounted(_ request: Request, deadline: ContinuousClock.Instant, isUnrepeatable: Bool) async
         -> RequestResult
