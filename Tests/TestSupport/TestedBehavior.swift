@@ -1,7 +1,6 @@
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
-import ZooKeeperTestKit
 
 /// The behaviour version of every client whose test does not choose one. `ZOOKEEPER_LOCKS_BEHAVIOR` selects it.
 package var testedBehavior: ZooKeeperClient.BehaviorVersion { .fromEnvironment }
@@ -12,25 +11,6 @@ package var allBehaviors: [ZooKeeperClient.BehaviorVersion] { ZooKeeperClient.Be
 /// A timeout for a call that must find its lock busy. Since `.v2`, a call that has not seen the queue in time reports
 /// an outage instead, so this allows for a round trip and a stall of the machine.
 package var busyTimeout: Duration { testedBehavior == .v1 ? .milliseconds(50) : .seconds(3) }
-
-// The compiler prefers these overloads to the test kit's deprecated ones, which select `.v1`.
-extension MemoryEnsemble {
-    /// A configuration with the ``testedBehavior``.
-    package static var testConfiguration: ZooKeeperClient.Configuration {
-        .init(servers: "memory:2181", behaviorVersion: testedBehavior)
-    }
-
-    package nonisolated(nonsending) func connect() async throws(ZooKeeperError) -> ZooKeeperClient {
-        try await connect(Self.testConfiguration)
-    }
-
-    package func with<R>(
-        isolation: isolated (any Actor)? = #isolation,
-        _ body: nonisolated(nonsending) (ZooKeeperClient) async throws -> sending R
-    ) async throws -> sending R {
-        try await with(Self.testConfiguration, isolation: isolation, body)
-    }
-}
 
 extension Error {
     /// Whether this is the error of a wait for `path` that timed out before the servers responded.

@@ -30,8 +30,8 @@ import ZooKeeperTestKit
     @Test(arguments: [false, true]) func overlapDuringAStallFailsTheFirstAttempt(isAlsoLate: Bool) async throws {
         let outcome = try await outcome { _ in
             #expect(!isAlsoLate, .timing)
-            let ensemble = MemoryEnsemble(tickTime: .seconds(30))
-            let configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(600))
+            let ensemble = MemoryEnsemble()
+            let configuration = MemoryEnsemble.testConfiguration
             try await ensemble.with(configuration) { client in
                 let first = try await client.lock("/lock").acquire()
                 try await ensemble.disconnect(client)

@@ -31,7 +31,7 @@ import _ZooKeeperMutex
         var model = EnsembleModel.Configuration()
         model.tick = 30_000
         let runtime = MemoryRuntime(model)
-        let client = try await ZooKeeperClient.connect(.quiet("memory:2181", sessionTimeout: .seconds(600))) {
+        let client = try await ZooKeeperClient.connect(MemoryEnsemble.testConfiguration) {
             StallingTransport(runtime)
         }
         // On a slow machine, a short timeout can expire in the first search, before anything is recorded.

@@ -48,7 +48,9 @@ import ZooKeeperTestKit
             let ensemble = MemoryEnsemble(existsNeedsRead: try await SharedServer.existsNeedsRead.value)
             try await ensemble.with { _ = try await $0.create(NodePath("/root")) }
             let memory = ConformanceRun(
-                connect: { try await ensemble.connect(.quiet("memory:2181/root")) },
+                connect: {
+                    try await ensemble.connect(MemoryEnsemble.testConfiguration.with(servers: "memory:2181/root"))
+                },
                 expire: { try await ensemble.expireSession(of: $0) })
             try await real.start(clients: 3)
             try await memory.start(clients: 3)

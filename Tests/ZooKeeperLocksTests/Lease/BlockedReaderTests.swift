@@ -85,8 +85,8 @@ import _ZooKeeperMutex
     /// A cancellation that coincides with the end of a stream could keep its reader from receiving the loss.
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
     func bodyIsNotCancelledWhileItsStreamsKeepEnding() async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        try await ensemble.with(InterceptedEnsemble.patient) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
             let lease = try await client.lock("/lock").acquire()
             let (readers, endedAtStop) = (Readers(delay: .milliseconds(5)), Promise<Int>())
             for _ in 0..<60 { readers.start(lease.events) }
@@ -100,9 +100,9 @@ import _ZooKeeperMutex
     }
 
     @Test func streamGetsTimeToEndEvenWithoutAStopMargin() async throws {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.stopMargin = .zero
-        try await MemoryEnsemble.allowingLongSessions().with(configuration) { client in
+        try await MemoryEnsemble().with(configuration) { client in
             let lease = try await client.lock("/lock").acquire()
             readers.start(lease.events)
             try await waitUntil { readers.isIdle }
@@ -119,8 +119,8 @@ import _ZooKeeperMutex
     @Test(
         arguments: Kind.allCases, [LossReason.leaseExpired, .sessionExpired, .nodeDeleted, .heldTooLong, .clientClosed])
     func bodyIsCancelledAndReceivesTheLossOnce(kind: Kind, reason: LossReason) async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        let client = try await ensemble.connect(InterceptedEnsemble.patient)
+        let ensemble = MemoryEnsemble()
+        let client = try await ensemble.connect()
         let call = Task { try await run(kind, on: client) }
         let hold = await hold.value()
         if reason == .leaseExpired {

@@ -17,8 +17,8 @@ import _ZooKeeperMutex
         isReady: (ZooKeeperClient) async throws -> Void, whilePaused: () async throws -> Void = {},
         afterwards: (ZooKeeperClient) async throws -> Void = { _ in }
     ) async throws {
-        let (first, second) = (MemoryEnsemble.allowingLongSessions(), MemoryEnsemble(tickTime: .seconds(5)))
-        let outer = try await first.connect(InterceptedEnsemble.patient)
+        let (first, second) = (MemoryEnsemble(), MemoryEnsemble(tickTime: .seconds(5)))
+        let outer = try await first.connect(MemoryEnsemble.testConfiguration)
         let inner = try await second.connect(.quiet("memory:2181", sessionTimeout: .seconds(100)))
         try await prepare(inner)
         let holder = Task {

@@ -42,7 +42,7 @@ import _ZooKeeperMutex
         interrupt: (Lease, _ endInnerBody: () async -> Void) async -> Void,
         afterScopeEnded: @escaping @Sendable (Lease) -> Void = { _ in }
     ) async throws -> (any Error)? {
-        try await MemoryEnsemble.allowingLongSessions().with(InterceptedEnsemble.patient) { client in
+        try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: .init(isReentrant: true, fairness: fairness))
             let (gate, isInside, mayLeave) = (Gate(), Promise<Void>(), Promise<Void>())
             var waiter: Task<Void, any Error>?

@@ -19,7 +19,7 @@ import ZooKeeperTestKit
     private func withPendingResult(
         _ version: Version, _ body: (RunOnce, InterceptedEnsemble.Interceptor) async throws -> Void
     ) async throws {
-        var configuration = InterceptedEnsemble.patient.with(behavior: version)
+        var configuration = MemoryEnsemble.testConfiguration.with(behavior: version)
         configuration.requestTimeout = .seconds(2)
         try await ensemble.with(configuration) { client, interceptor in
             let (once, held, isRejected) = (try client.runOnce("/once"), Promise<Lease>(), Promise<Void>())
@@ -93,7 +93,7 @@ import ZooKeeperTestKit
     @Test(arguments: allBehaviors, [ZooKeeperError.Code.quotaExceeded, .notAuthorized])
     func rejectedResultIsReturnedAndLogged(version: Version, code: ZooKeeperError.Code) async throws {
         let lines = Recorder<String>()
-        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version).logging(to: lines)) {
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: version).logging(to: lines)) {
             client, interceptor in
             interceptor.setRule { Self.writesResult($0) ? .reject(code) : .forward }
             let result = try? await client.runOnce("/once").value { _ in [1] }
@@ -103,7 +103,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: allBehaviors) func callWaitsAgainIfItLosesTheLockBeforeItsBody(version: Version) async throws {
-        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version)) { client, interceptor in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: version)) { client, interceptor in
             let (once, reads) = (try client.runOnce("/once"), Counter())
             interceptor.setRule {
                 $0.path == once.result && $0.watch == nil && reads.add() > 1 ? .reject(.throttled) : .forward

@@ -112,9 +112,9 @@ import ZooKeeperTestKit
 
     @Test func everyHolderStopsWithinItsLeaseWhileTheTimerThreadAndEventLoopAreBlocked() async {
         await #expect(processExitsWith: .success) {
-            let (ensemble, holders) = (MemoryEnsemble.allowingLongSessions(), Holders())
-            let client = try await ensemble.connect(InterceptedEnsemble.patient)
-            let names = try await holders.start(client, ensemble.connect(InterceptedEnsemble.patient))
+            let (ensemble, holders) = (MemoryEnsemble(), Holders())
+            let client = try await ensemble.connect()
+            let names = try await holders.start(client, ensemble.connect())
             try await ensemble.disconnect(client)
             await holders.blockOtherWork()
             try await ensemble.whilePaused {
@@ -129,9 +129,9 @@ import ZooKeeperTestKit
 
     @Test func everyHolderStopsWhenTheSessionEndsWhileItsDriverIsBusy() async {
         await #expect(processExitsWith: .success) {
-            let (ensemble, holders) = (MemoryEnsemble.allowingLongSessions(), Holders())
-            let client = try await ensemble.connect(InterceptedEnsemble.patient)
-            let names = try await holders.start(client, ensemble.connect(InterceptedEnsemble.patient))
+            let (ensemble, holders) = (MemoryEnsemble(), Holders())
+            let client = try await ensemble.connect()
+            let names = try await holders.start(client, ensemble.connect())
             await holders.blockOtherWork()
             DetachedThread.start("test") { client.currentSession?.end(.closed) }
             try? await waitUntil(within: .seconds(25)) { Set(holders.stopped.all) == names }

@@ -45,8 +45,8 @@ import Darwin
     @Test(arguments: Call.allCases)
     func noCallOutlivesTheLease(call: Call) async throws {
         let lines = Recorder<String>()
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        try await ensemble.with(InterceptedEnsemble.patient.logging(to: lines)) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client in
             let lock = try client.readWriteLock("/table").writeLock
             try await within(.seconds(30)) {
                 let error = await #expect(throws: LockError.self) {
@@ -161,8 +161,9 @@ import Darwin
     @Test(arguments: LeaseKind.allCases)
     func retainedLostLeaseDoesNotBlockTheNextAcquire(kind: LeaseKind) async throws {
         // After a deletion, the other znodes stay for the rest of the lease, so that case needs a shorter session.
-        let ensemble = kind == .severalLocks ? MemoryEnsemble() : .allowingLongSessions()
-        let configuration = kind == .severalLocks ? MemoryEnsemble.testConfiguration : InterceptedEnsemble.patient
+        let ensemble = MemoryEnsemble()
+        var configuration = MemoryEnsemble.testConfiguration
+        if kind == .severalLocks { configuration.sessionTimeout = .seconds(10) }
         try await ensemble.with(configuration) { client in
             @Sendable func acquire() async throws -> Lease {
                 var options = DistributedLock.Options()

@@ -15,13 +15,13 @@ struct SlowCancellationTests {
         static let stopMargin = Duration.seconds(10)
 
         let holders = LeaseDeadlineTests.Holders(blocksPool: false)
-        let ensemble = MemoryEnsemble.allowingLongSessions()
+        let ensemble = MemoryEnsemble()
         let client: ZooKeeperClient
         let count: Int
 
         /// - Parameter handlers: How long the cancellation handler of each key's holder takes.
         init(handlers: [Duration]) async throws {
-            var configuration = InterceptedEnsemble.patient
+            var configuration = MemoryEnsemble.testConfiguration
             configuration.stopMargin = Self.stopMargin
             client = try await ensemble.connect(configuration)
             let (keys, started, neverEnds) = (try client.keyedLock("/crowd"), Counter(), Promise<Void>())

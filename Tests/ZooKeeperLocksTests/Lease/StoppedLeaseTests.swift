@@ -9,8 +9,8 @@ import ZooKeeperTestKit
 @Suite(.lightweight) struct StoppedLeaseTests {
     @Test(arguments: [DistributedLock.Fairness.strict, .perProcess(maxConsecutive: 2)])
     func recoveryBeforeTheReportDoesNotExtendAStoppedHolder(fairness: DistributedLock.Fairness) async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        try await ensemble.with(InterceptedEnsemble.patient) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
             let lease = try await client.lock("/lock", options: .init(fairness: fairness)).acquire()
             let batch = try await client.batchClaim("/batch").claim(["item"], upTo: 1)
             let healthy = try await client.lock("/healthy").acquire()

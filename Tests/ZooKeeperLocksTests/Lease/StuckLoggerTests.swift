@@ -62,9 +62,9 @@ import _ZooKeeperMutex
     /// - Parameter recipe: `nil` for a batch.
     @Test(arguments: [nil, .lock, .turn, .election] as [HoldingRecipe?], [LossReason.nodeDeleted, .heldTooLong])
     func bodyIsCancelledWhileTheLoggerIsStuck(recipe: HoldingRecipe?, reason: LossReason) async throws {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.logger = Logger(label: "stuck") { _ in handler }
-        let client = try await MemoryEnsemble.allowingLongSessions().connect(configuration)
+        let client = try await MemoryEnsemble().connect(configuration)
         if let recipe {
             try? await recipe.run(on: client) { try await work(on: $0.holder, node: $0.node, until: reason) }
         } else {

@@ -9,7 +9,7 @@ import ZooKeeperTestKit
     private struct Failure: Error {}
 
     private func withClient(_ body: (ZooKeeperClient) async throws -> Void) async throws {
-        let client = try await MemoryEnsemble.allowingLongSessions().connect(InterceptedEnsemble.patient)
+        let client = try await MemoryEnsemble().connect()
         try await body(client)
         await client.close()
     }

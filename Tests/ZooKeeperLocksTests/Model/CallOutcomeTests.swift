@@ -2,6 +2,7 @@
 import ServiceLifecycleTestKit
 import TestSupport
 import Testing
+import ZooKeeperTestKit
 
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
@@ -99,7 +100,8 @@ import Testing
     func everyRecipeTakesAFreeLockWithoutAnyTime(version: ZooKeeperClient.BehaviorVersion, timeout: Duration) async {
         for recipe in CalledRecipe.allCases where recipe != .job {
             await #expect(throws: Never.self, "\(recipe)") {
-                try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: version)) { client, _ in
+                try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: version)) {
+                    client, _ in
                     try await recipe.call(on: client, timeout: timeout)
                 }
             }
@@ -107,7 +109,7 @@ import Testing
     }
 
     @Test func stepAfterTheDeadlineTriesOnce() async throws {
-        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: .v3)) { client, _ in
+        try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v3)) { client, _ in
             let (plan, queue) = (CallPlan(.milliseconds(10), on: client), try client.lock("/r").queue)
             try await waitUntil { plan.hasExpired }
             let lease = try await queue.acquire(following: plan, file: #fileID, line: #line)
@@ -141,7 +143,7 @@ import Testing
         of recipe: CalledRecipe, _ version: ZooKeeperClient.BehaviorVersion, _ obstacle: Obstacle, _ ending: Ending
     ) async throws -> String {
         let (ensemble, result, isWaiting) = (InterceptedEnsemble(), Promise<String>(), Promise<Void>())
-        var configuration = InterceptedEnsemble.patient.with(behavior: version)
+        var configuration = MemoryEnsemble.testConfiguration.with(behavior: version)
         configuration.maximumWaitingCalls = 1
         try await ensemble.with { other, _ in
             let blocker = try await recipe.block(through: other)

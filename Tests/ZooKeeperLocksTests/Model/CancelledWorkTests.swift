@@ -14,7 +14,8 @@ import ZooKeeperTestKit
     private let started = Promise<Void>()
 
     private func with(_ version: Version = .v4, _ body: (ZooKeeperClient) async throws -> Void) async throws {
-        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version).logging(to: lines)) { client, _ in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: version).logging(to: lines)) {
+            client, _ in
             try await body(client)
         }
     }

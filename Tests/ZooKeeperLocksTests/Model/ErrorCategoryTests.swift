@@ -18,9 +18,9 @@ import ZooKeeperTestKit
     }
 
     @Test func mistakesOfTheCallerAreInvalidUse() async throws {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.maximumEphemeralBytes = 1000
-        try await MemoryEnsemble.allowingLongSessions().with(configuration) { client in
+        try await MemoryEnsemble().with(configuration) { client in
             let (keys, lock) = (try client.keyedLock("/keys"), try client.lock("/lock"))
             let mistakes: [() async throws -> Void] = [
                 { try await keys.withLock("") { _ in } },

@@ -12,7 +12,7 @@ import _ZooKeeperMutex
     struct DatabaseError: Error {}
 
     private func with(_ version: Version, _ body: (ZooKeeperClient) async throws -> Void) async throws {
-        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: version)) { client, _ in
+        try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: version)) { client, _ in
             try await body(client)
         }
     }
@@ -36,7 +36,7 @@ import _ZooKeeperMutex
         arguments: [(.v2, nil, false), (.v3, nil, true), (.v3, .max, false), (.v3, 20_000, false)]
             as [(Version, Int?, Bool)])
     func defaultLimitRejectsOnlyCallsWithATimeout(version: Version, limit: Int?, rejects: Bool) async throws {
-        var configuration = InterceptedEnsemble.patient.with(behavior: version)
+        var configuration = MemoryEnsemble.testConfiguration.with(behavior: version)
         configuration.maximumWaitingCalls = limit
         try await InterceptedEnsemble().with(configuration) { client, _ in
             for number in 0..<10_000 {

@@ -110,7 +110,9 @@ import _ZooKeeperMutex
     }
 
     @Test func lostItemAndLostBatchAreLogged() async throws {
-        try await withClient { client in
+        // Only a heartbeat detects the deletion.
+        let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(24))
+        try await ensemble.with(configuration.logging(to: lines)) { client in
             let batch = try await client.batchClaim("/rows").claim(["a", "b", "c"], upTo: 3)
             try await client.delete(batch.claimed[0].paths.marker)
             #expect(try await lines.line(containing: "node_deleted").contains(#"item": a"#))

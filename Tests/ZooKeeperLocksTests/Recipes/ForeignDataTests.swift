@@ -91,7 +91,7 @@ import ZooKeeperTestKit
             try await ensemble.with { other in
                 let once = try other.runOnce("/jobs", options: makeOptions(timeToLive: .seconds(60)))
                 #expect(try await once.current() == [1])
-                try await other.semaphore("/jobs", permits: 2).withPermits(timeout: .seconds(30)) { _ in }
+                try await other.semaphore("/jobs", permits: 2).withPermits(timeout: .seconds(600)) { _ in }
             }
         }
     }

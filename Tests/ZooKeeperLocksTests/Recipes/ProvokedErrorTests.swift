@@ -8,13 +8,13 @@ import ZooKeeperTestKit
 @Suite(.lightweight) struct ProvokedErrorTests {
     private struct Failure: Error {}
 
-    private let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+    private let ensemble = MemoryEnsemble()
 
     private func expect(
         _ category: LockError.Category?, waitingLimit: Int? = nil, sourceLocation: SourceLocation = #_sourceLocation,
         _ body: (ZooKeeperClient, DistributedLock) async throws -> Void
     ) async throws {
-        var configuration = InterceptedEnsemble.patient.with(behavior: .v3)
+        var configuration = MemoryEnsemble.testConfiguration.with(behavior: .v3)
         configuration.maximumWaitingCalls = waitingLimit
         try await ensemble.with(configuration) { client in
             let lock = try client.lock("/lock")
@@ -31,7 +31,7 @@ import ZooKeeperTestKit
     }
 
     @Test func heldLockIsBusy() async throws {
-        try await ensemble.with(InterceptedEnsemble.patient) { other in
+        try await ensemble.with { other in
             let lease = try await other.lock("/lock").acquire()
             try await expect(.busy) { _, lock in try await lock.withLock(timeout: .zero) { _ in } }
             await lease.release()
@@ -109,7 +109,7 @@ import ZooKeeperTestKit
             try await lock.withLock { lease in
                 try await ensemble.disconnect(client)
                 try await ensemble.expireSession(of: client)
-                let token = try await ensemble.with(InterceptedEnsemble.patient) { other in
+                let token = try await ensemble.with { other in
                     try await other.lock("/lock").withLock { $0.fencingToken }
                 }
                 #expect(lease.isHeld && !Task.isCancelled && lease.fencingToken < token)

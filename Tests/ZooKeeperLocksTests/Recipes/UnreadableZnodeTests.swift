@@ -227,7 +227,7 @@ import _ZooKeeperMutex
     @Test(arguments: recipes, [false, true])
     func holderDetectsDeletionOfItsUnreadableZnode(recipe: Recipe, existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
-        try await ensemble.with { client in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(24))) { client in
             // Create the parent paths with an open ACL first.
             await (try await recipe.acquire(client, DistributedLock.Options())).release()
             var options = DistributedLock.Options()

@@ -1,13 +1,7 @@
 import Testing
-import ZooKeeperTestKit
 import _ZooKeeperMutex
 
 @testable import ZooKeeper
-
-extension MemoryEnsemble {
-    /// Returns an ensemble that grants the long sessions of ``InterceptedEnsemble/patient``.
-    static func allowingLongSessions() -> MemoryEnsemble { MemoryEnsemble(tickTime: .seconds(30)) }
-}
 
 /// These let a test with a long session reach a deadline without waiting for it. The client must be disconnected,
 /// because a response would undo the change.

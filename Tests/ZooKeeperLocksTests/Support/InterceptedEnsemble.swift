@@ -88,13 +88,6 @@ struct InterceptedEnsemble {
         func close() { inner.close() }
     }
 
-    /// Settings under which no lease and no request expires, however slow the machine is.
-    static var patient: ZooKeeperClient.Configuration {
-        var configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(600))
-        configuration.requestTimeout = .seconds(600)
-        return configuration
-    }
-
     private let runtime: MemoryRuntime
 
     /// - Parameter tick: The tick time in milliseconds.
@@ -121,7 +114,7 @@ struct InterceptedEnsemble {
     }
 
     func with(
-        _ configuration: ZooKeeperClient.Configuration = patient,
+        _ configuration: ZooKeeperClient.Configuration = MemoryEnsemble.testConfiguration,
         _ body: (ZooKeeperClient, Interceptor) async throws -> Void
     ) async throws {
         let interceptor = Interceptor()

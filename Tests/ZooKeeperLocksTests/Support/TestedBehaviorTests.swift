@@ -15,6 +15,19 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func clientsWithoutAConfigurationHaveTimeoutsOfTenMinutes() async throws {
+        let ensembles = [
+            MemoryEnsemble(), MemoryEnsemble(existsNeedsRead: true),
+            MemoryEnsemble(containerCheckInterval: .seconds(1)),
+        ]
+        for ensemble in ensembles {
+            try await ensemble.with { client in
+                #expect(client.sessionTimeout == .seconds(600))
+                #expect(client.configuration.requestTimeout == .seconds(600))
+            }
+        }
+    }
+
     @Test func deprecatedDefaultsStayOnVersion1() {
         #expect((Defaults() as any DeprecatedDefaults).all.map(\.behaviorVersion) == [.v1, .v1, .v1])
     }

@@ -222,7 +222,7 @@ import ZooKeeper
     @Test func faultDirectlyAfterAnExpiryAppliesToTheNextSession() async throws {
         let ensemble = MemoryEnsemble()
         for _ in 0..<20 {
-            try await ensemble.with(MemoryEnsemble.testConfiguration) { client in
+            try await ensemble.with { client in
                 try await ensemble.expireSession(of: client)
                 try await ensemble.disconnect(client)
                 #expect(client.connectedServer == nil)

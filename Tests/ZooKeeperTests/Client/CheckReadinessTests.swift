@@ -26,7 +26,7 @@ import ZooKeeperTestKit
         let ensemble = MemoryEnsemble()
         try await ensemble.with { admin in
             try await admin.create("/app")
-            let client = try await ensemble.connect(.quiet("memory:2181/app"))
+            let client = try await ensemble.connect(MemoryEnsemble.testConfiguration.with(servers: "memory:2181/app"))
             try await admin.delete("/app")
             await expect(.chrootMissing) { try await client.checkReadiness(timeout: .seconds(30)) }
             await client.close()

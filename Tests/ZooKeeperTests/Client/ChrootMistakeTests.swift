@@ -12,8 +12,12 @@ import ZooKeeperTestKit
     func missingChrootThatListsServersIsNotCreated(wrong: String, right: String) async throws {
         let ensemble = MemoryEnsemble()
         let errors = [
-            await #expect(throws: ZooKeeperError.self) { try await ensemble.connect(.quiet(wrong)) },
-            await #expect(throws: ZooKeeperError.self) { try await ensemble.createRoot(.quiet(wrong)) },
+            await #expect(throws: ZooKeeperError.self) {
+                try await ensemble.connect(MemoryEnsemble.testConfiguration.with(servers: wrong))
+            },
+            await #expect(throws: ZooKeeperError.self) {
+                try await ensemble.createRoot(MemoryEnsemble.testConfiguration.with(servers: wrong))
+            },
         ]
         for error in errors {
             #expect(error?.code == .chrootMissing)
@@ -25,7 +29,7 @@ import ZooKeeperTestKit
     @Test(arguments: ["/a,b", "/zk:2181/app", "/backup 12:30", "/team:a,env:b", "/app,"])
     func unusualChrootIsStillCreated(chroot: String) async throws {
         let ensemble = MemoryEnsemble()
-        try await ensemble.createRoot(.quiet("a:1" + chroot))
+        try await ensemble.createRoot(MemoryEnsemble.testConfiguration.with(servers: "a:1" + chroot))
         #expect(try await ensemble.with { try await $0.exists(NodePath(chroot)) } != nil)
     }
 
@@ -33,7 +37,9 @@ import ZooKeeperTestKit
         let ensemble = MemoryEnsemble()
         try await ensemble.with { outside in
             try await outside.ensureExists(NodePath("/app,b:2/app"), mode: .persistent)
-            let (configuration, lines) = (ZooKeeperClient.Configuration.quiet("a:1/app,b:2/app"), Recorder<String>())
+            let (configuration, lines) = (
+                MemoryEnsemble.testConfiguration.with(servers: "a:1/app,b:2/app"), Recorder<String>()
+            )
             try await ensemble.createRoot(configuration)
             let client = try await ensemble.connect(configuration.logging(to: lines))
             try await client.ensureExists(.root)
@@ -48,11 +54,11 @@ import ZooKeeperTestKit
     @Test(arguments: [CreateMode.persistentSequential, .ephemeralSequential])
     func sequentialRootIsRejectedOnlyUnderChroot(mode: CreateMode) async throws {
         let ensemble = MemoryEnsemble()
-        try await ensemble.createRoot(.quiet("a:1/shop"))
+        try await ensemble.createRoot(MemoryEnsemble.testConfiguration.with(servers: "a:1/shop"))
         var transaction = Transaction()
         transaction.check(.root)
         transaction.create(.root, mode: mode)
-        let client = try await ensemble.connect(.quiet("a:1/shop"))
+        let client = try await ensemble.connect(MemoryEnsemble.testConfiguration.with(servers: "a:1/shop"))
         await expect(.invalidArgument) { try await client.create(.root, mode: mode) }
         let error = await #expect(throws: ZooKeeperError.self) { try await client.commit(transaction) }
         #expect(error?.code == .invalidArgument && error?.failedOperation == 1)

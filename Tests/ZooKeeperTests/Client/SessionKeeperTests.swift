@@ -57,8 +57,8 @@ import _ZooKeeperMutex
 
     /// The C client stores every credential that it is given and resends all of them on each reconnect.
     @Test func acceptedCredentialIsNotSentAgain() async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
-        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(600))) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
             let credential = Credential.digest(user: "shop", password: "secret")
             try await client.authenticate(credential)
             try await ensemble.disconnect(client)

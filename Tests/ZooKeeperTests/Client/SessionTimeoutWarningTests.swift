@@ -28,7 +28,9 @@ import ZooKeeperTestKit
         let lines = Recorder<String>()
         var configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600)).logging(to: lines)
         configuration.tickTime = tickTime
-        try await MemoryEnsemble().with(configuration) { #expect($0.sessionTimeout == .seconds(10)) }
+        try await MemoryEnsemble(tickTime: .milliseconds(500)).with(configuration) {
+            #expect($0.sessionTimeout == .seconds(10))
+        }
         await flushLog()
         #expect(!lines.all.contains { $0.contains("maxSessionTimeout") })
     }

@@ -69,11 +69,22 @@ public final class MemoryEnsemble: Sendable {
     ///   - existsNeedsRead: Whether `exists` throws `notAuthorized` for a znode that the client has no permission to
     ///     read. Servers do so starting with 3.7.3, 3.8.4 and 3.9.2. Older ones, such as Debian 12's, return the `Stat`
     ///     to any client.
-    public init(
+    public convenience init(
         tickTime: Duration = .milliseconds(500), containerCheckInterval: Duration = .seconds(60),
         existsNeedsRead: Bool
     ) {
+        self.init(
+            tickTime: tickTime, containerCheckInterval: containerCheckInterval, existsNeedsRead: existsNeedsRead,
+            maximumSessionTimeout: nil)
+    }
+
+    /// - Parameter maximumSessionTimeout: The servers' `maxSessionTimeout`, or `nil` for 20 ticks.
+    package init(
+        tickTime: Duration = .milliseconds(500), containerCheckInterval: Duration = .seconds(60),
+        existsNeedsRead: Bool = false, maximumSessionTimeout: Duration?
+    ) {
         var configuration = EnsembleModel.Configuration()
+        configuration.maximumSessionTimeout = maximumSessionTimeout?.milliseconds
         configuration.tick = max(1, tickTime.bounded.milliseconds)
         configuration.existsNeedsRead = existsNeedsRead
         configuration.containerCheckInterval = max(1, containerCheckInterval.bounded.milliseconds)

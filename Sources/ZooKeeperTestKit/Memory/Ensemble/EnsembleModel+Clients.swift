@@ -34,7 +34,8 @@ extension EnsembleModel {
         guard let member = connections[id]?.member else { return }
         if session == 0 {
             lastSession += 1
-            let bounds = 2 * configuration.tick...20 * configuration.tick
+            let maximum = configuration.maximumSessionTimeout ?? 20 * configuration.tick
+            let bounds = 2 * configuration.tick...maximum
             let negotiated = min(max(timeout, bounds.lowerBound), bounds.upperBound)
             let new = Int64(member.number + 1) << 56 | lastSession
             connections[id]?.timeout = negotiated

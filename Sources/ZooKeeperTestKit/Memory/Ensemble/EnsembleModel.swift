@@ -15,6 +15,8 @@ package struct EnsembleModel: Hashable, Sendable {
     package struct Configuration: Hashable, Sendable {
         package var members = 1
         package var tick: Int64 = 2000
+        /// The longest session timeout in milliseconds, or `nil` for 20 ticks. It must be at least two ticks.
+        package var maximumSessionTimeout: Int64?
         /// The number of ticks without contact after which a leader and a follower disconnect from each other.
         package var syncLimit: Int64 = 5
         /// How often empty containers and expired TTL znodes are deleted.

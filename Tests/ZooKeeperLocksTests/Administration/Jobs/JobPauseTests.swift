@@ -82,7 +82,7 @@ import ZooKeeperTestKit
     }
 
     @Test func endlessConflictsEndAtTheRequestTimeout() async throws {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.requestTimeout = .milliseconds(100)
         try await InterceptedEnsemble().with(configuration) { client, _ in
             let start = ContinuousClock.now

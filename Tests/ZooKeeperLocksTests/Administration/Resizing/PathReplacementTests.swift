@@ -40,7 +40,7 @@ import ZooKeeperTestKit
 
     /// A resize creates the stripes that have not been used yet, and must give them the same restricted ACL.
     @Test func resizeDoesNotCreateStripesWithOpenACL() async throws {
-        var configuration = ZooKeeperClient.Configuration.quiet("memory:2181")
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "ann", password: "secret")]
         try await MemoryEnsemble().with(configuration) { ann in
             var options = StripedLock.Options()
@@ -99,7 +99,7 @@ import ZooKeeperTestKit
             #expect(try await !replacement.isDone(after: loss, .unlimited))
             await lease.release()
             try await client.changePermits(of: "/s", to: 3)
-            try await old.withPermits(3, timeout: .seconds(20)) { _ in }
+            try await old.withPermits(3, timeout: .seconds(600)) { _ in }
         }
     }
 }

@@ -146,7 +146,7 @@ import _ZooKeeperMutex
                 await #expect(throws: LockError.self) {
                     try await client.changeStripes(of: "/orders", to: 4, timeout: .zero)
                 }
-                try await client.lock("/orders").withLock(timeout: .seconds(20)) { _ in }
+                try await client.lock("/orders").withLock(timeout: .seconds(600)) { _ in }
             }
         }
     }

@@ -29,7 +29,7 @@ import ZooKeeperTestKit
     private func session(
         user: String = "shop", deniesAnchors: Bool = false, _ body: (ZooKeeperClient) async throws -> Void
     ) async throws -> Int {
-        var configuration = InterceptedEnsemble.patient.logging(to: lines)
+        var configuration = MemoryEnsemble.testConfiguration.logging(to: lines)
         configuration.credentials = [.digest(user: user, password: "test")]
         let reads = Counter()
         try await ensemble.with(configuration) { client, interceptor in

@@ -30,7 +30,7 @@ import _ZooKeeperMutex
                 nodes.append(
                     try await other.create("/l/_c_\(RandomUUID.next())-lock-", mode: .ephemeralSequential).path)
             }
-            try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version)) { client, _ in
+            try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: version)) { client, _ in
                 try await body(
                     client.lock("/l", options: .init(fairness: takesTurns ? .perProcess(maxConsecutive: 2) : .strict))
                 ) {

@@ -10,7 +10,7 @@ import ZooKeeperTestKit
     func bodyIsCancelledWhenExpireSessionReturns(_ recipe: HoldingRecipe) async throws {
         for _ in 0..<20 {
             let ensemble = MemoryEnsemble()
-            try await ensemble.with(.quiet("memory:2181")) { client in
+            try await ensemble.with { client in
                 await #expect(throws: LockError.self) {
                     try await recipe.run(on: client) { lease in
                         try await ensemble.expireSession(of: client)
@@ -24,7 +24,7 @@ import ZooKeeperTestKit
 
     @Test func disconnectedClientSeesTheExpiryWhenReconnectReturns() async throws {
         let ensemble = MemoryEnsemble()
-        try await ensemble.with(.quiet("memory:2181")) { client in
+        try await ensemble.with { client in
             await #expect(throws: LockError.self) {
                 try await client.lock("/lock").withLock { lease in
                     try await ensemble.disconnect(client)

@@ -16,7 +16,7 @@ import ZooKeeperTestKit
         aged age: Int32, data: [UInt8] = ParentData.empty,
         _ body: (ZooKeeperClient, InterceptedEnsemble.Interceptor) async throws -> Void
     ) async throws {
-        try await ensemble.with(InterceptedEnsemble.patient.logging(to: lines)) { client, interceptor in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client, interceptor in
             try await client.create("/locks")
             try await client.create(path, data: data)
             await ensemble.age(path, to: age)
@@ -162,7 +162,7 @@ import ZooKeeperTestKit
 
     @Test func readerOfAnExhaustedPathDoesNotWaitIndefinitelyForAnotherReader() async throws {
         let ensemble = InterceptedEnsemble(tick: 250)
-        try await ensemble.with(InterceptedEnsemble.patient.with(sessionTimeout: .seconds(1))) { client, _ in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(1))) { client, _ in
             try await client.ensureExists("/locks/a/_c_\(RandomUUID.next())-__READ__0000000001", mode: .persistent)
             await ensemble.age(path, to: .max)
             let error = await #expect(throws: LockError.self) {

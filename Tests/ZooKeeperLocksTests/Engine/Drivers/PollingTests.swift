@@ -29,11 +29,11 @@ import ZooKeeperTestKit
         }
     }
 
-    private let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+    private let ensemble = MemoryEnsemble()
 
     /// A long session timeout keeps the client's memory of a busy queue from expiring on a slow machine.
     private func withClient(_ body: (ZooKeeperClient) async throws -> Void) async throws {
-        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(600))) {
+        try await ensemble.with {
             try await body($0)
         }
     }

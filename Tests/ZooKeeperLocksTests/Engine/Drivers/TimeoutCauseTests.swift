@@ -11,7 +11,7 @@ import _ZooKeeperMutex
     private let short = Duration.milliseconds(30)
 
     private func configuration(_ version: ZooKeeperClient.BehaviorVersion) -> ZooKeeperClient.Configuration {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.behaviorVersion = version
         return configuration
     }
@@ -73,9 +73,9 @@ import _ZooKeeperMutex
 
     @Test(arguments: OptionalRecipe.allCases)
     func heldLockReturnsNil(recipe: OptionalRecipe) async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        let ensemble = MemoryEnsemble()
         try await ensemble.with(configuration(.v2)) { client in
-            try await ensemble.with(InterceptedEnsemble.patient) { other in
+            try await ensemble.with { other in
                 _ = try await recipe.run(on: other, timeout: .seconds(600)) { _ in
                     for timeout in [.seconds(3), .microseconds(1), Duration.zero, .seconds(-1)] {
                         let result = try await recipe.run(on: client, timeout: timeout)
@@ -90,7 +90,7 @@ import _ZooKeeperMutex
 
     @Test(arguments: OptionalRecipe.allCases, [ZooKeeperClient.BehaviorVersion.v1, .v2])
     func outageThrowsOnlyInVersion2(recipe: OptionalRecipe, version: ZooKeeperClient.BehaviorVersion) async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        let ensemble = MemoryEnsemble()
         try await ensemble.with(configuration(version)) { client in
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 == .suspended }
@@ -116,7 +116,7 @@ import _ZooKeeperMutex
 
     /// The request timeout is ten minutes, so the calls would outlast their limit if they waited for it.
     @Test func callsThatDoNotWaitFailPromptlyDuringAnOutageAndRecover() async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
+        let ensemble = MemoryEnsemble()
         try await ensemble.with(configuration(.v2)) { client in
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 == .suspended }
@@ -213,7 +213,7 @@ import _ZooKeeperMutex
     }
 
     @Test func turnBehindATaskThatWaitsForTheServersThrowsUnavailable() async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        let ensemble = MemoryEnsemble()
         try await ensemble.with(configuration(.v2)) { client in
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 == .suspended }
@@ -227,7 +227,7 @@ import _ZooKeeperMutex
     }
 
     @Test func callThatDoesNotWaitSurvivesAFailover() async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        let ensemble = MemoryEnsemble()
         try await ensemble.with(configuration(.v2)) { client in
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 == .suspended }

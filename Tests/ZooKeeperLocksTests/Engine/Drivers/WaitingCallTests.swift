@@ -13,7 +13,7 @@ import _ZooKeeperMutex
     private func configuration(limit: Int?, _ version: ZooKeeperClient.BehaviorVersion = .v2)
         -> ZooKeeperClient.Configuration
     {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         (configuration.maximumWaitingCalls, configuration.behaviorVersion) = (limit, version)
         return configuration
     }
@@ -108,7 +108,7 @@ import _ZooKeeperMutex
     }
 
     @Test(arguments: OptionalRecipe.allCases) func failedCallReturnsItsPlace(recipe: OptionalRecipe) async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        let ensemble = MemoryEnsemble()
         try await ensemble.with(configuration(limit: 1)) { client in
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 == .suspended }
@@ -128,7 +128,7 @@ import _ZooKeeperMutex
     /// Timeouts and cancellations race with admission, with grants and with the expiry of sessions.
     @Test(arguments: [ZooKeeperClient.BehaviorVersion.v1, .v2])
     func interruptedCallsLeaveNoPlaceRoomOrZnodeBehind(version: ZooKeeperClient.BehaviorVersion) async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        let ensemble = MemoryEnsemble()
         try await ensemble.with(configuration(limit: 400, version)) { client in
             let strict = try client.keyedLock("/strict")
             let turns = try client.keyedLock("/turns", options: .init(fairness: .perProcess(maxConsecutive: 4)))

@@ -14,7 +14,8 @@ import ServiceLifecycleTestKit
 @Suite(.lightweight) struct CallsInOutageTests {
     @Test(arguments: OptionalRecipe.allCases)
     func timeoutJustBeforeTheEndOfAnOutageIsUnavailable(recipe: OptionalRecipe) async throws {
-        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: .v2)) { client, interceptor in
+        try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v2)) {
+            client, interceptor in
             _ = try await recipe.run(on: client, timeout: .seconds(600))
             interceptor.setRule { _ in .pause }
             var calls: [Task<Bool?, any Error>] = []
@@ -32,7 +33,7 @@ import ServiceLifecycleTestKit
     }
 
     @Test func callBeyondTheLimitIsUnavailableAndKeepsItsCode() async throws {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.maximumWaitingCalls = 1
         let ensemble = InterceptedEnsemble()
         try await ensemble.with(configuration) { client, _ in
@@ -64,7 +65,7 @@ import ServiceLifecycleTestKit
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)))
     func callThatWaitedForAShortReconnectIsNotOverloaded() async throws {
         let ensemble = InterceptedEnsemble()
-        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: .v2)) { client, interceptor in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: .v2)) { client, interceptor in
             await ensemble.disconnect(client)
             interceptor.setRule { _ in .pause }
             let call = Task { try await client.lock("/lock").acquire(timeout: .milliseconds(200)) }
@@ -144,8 +145,8 @@ import ServiceLifecycleTestKit
 
     @Test func errorsOfManyLostBodiesAreLoggedOnlyTenTimes() async throws {
         struct DriverError: Error {}
-        let (ensemble, lines, holders) = (MemoryEnsemble(tickTime: .seconds(30)), Recorder<String>(), Counter())
-        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: .v2).logging(to: lines)) { client in
+        let (ensemble, lines, holders) = (MemoryEnsemble(), Recorder<String>(), Counter())
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: .v2).logging(to: lines)) { client in
             await withDiscardingTaskGroup { group in
                 for number in 0..<30 {
                     group.addTask {

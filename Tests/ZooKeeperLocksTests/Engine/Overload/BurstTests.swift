@@ -1,5 +1,6 @@
 import TestSupport
 import Testing
+import ZooKeeperTestKit
 import ZooKeeper
 
 @testable import ZooKeeperLocks
@@ -56,7 +57,7 @@ import ZooKeeper
     }
 
     @Test func contendersShareTheirVerification() async throws {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.sessionTimeout = .seconds(60)
         try await InterceptedEnsemble().with(configuration) { client, interceptor in
             for number in 0..<40 { try await client.ensureExists(NodePath("/locks/\(number)")) }

@@ -11,14 +11,14 @@ import ZooKeeperTestKit
     private static let limit = 32_000
 
     private var configuration: ZooKeeperClient.Configuration {
-        var configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600))
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.logger.logLevel = .critical
         configuration.requestTimeout = .seconds(600)
         configuration.maximumEphemeralBytes = Self.limit
         return configuration
     }
 
-    private let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+    private let ensemble = MemoryEnsemble()
 
     /// Returns a name with which a znode takes about 1/80 of the limit.
     private func name(_ number: Int) -> String { "\(number)-" + String(repeating: "x", count: 330) }

@@ -8,12 +8,12 @@ import ZooKeeperTestKit
 
 /// Tests that calls for which a session lacks room, watches or time do not stop its other calls.
 @Suite(.lightweight) struct OverloadProgressTests {
-    private let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+    private let ensemble = MemoryEnsemble()
     /// Ends a wait that would otherwise never end.
     private let patience = Duration.seconds(30)
 
     private func configuration(limit: Int = 32_000) -> ZooKeeperClient.Configuration {
-        var configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(600))
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.logger.logLevel = .critical
         configuration.requestTimeout = .seconds(600)
         configuration.maximumEphemeralBytes = limit

@@ -107,7 +107,7 @@ import ZooKeeperTestKit
     }
 
     @Test func explicitCloseDoesNotWaitForAStoppingBody() async throws {
-        let client = try await MemoryEnsemble.allowingLongSessions().connect(InterceptedEnsemble.patient)
+        let client = try await MemoryEnsemble().connect()
         let work = SlowToStop()
         let holder = Task { try await client.lock("/lock").withLock { _ in try await work.run() } }
         await work.began.value()

@@ -144,9 +144,9 @@ import _ZooKeeperMutex
     /// The batch has more items than are released in one step. An item that is not released cleanly counts as another
     /// attempt.
     @Test func shutdownWaitsUntilALargeBatchIsFullyReleased() async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
-        try await ensemble.with(InterceptedEnsemble.patient) { other in
-            let client = try await ensemble.connect(InterceptedEnsemble.patient)
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { other in
+            let client = try await ensemble.connect()
             let items = (0..<300).map { "row-\($0)" }
             let batch = try await client.batchClaim("/rows").claim(items, upTo: items.count)
             #expect(batch.count == items.count)

@@ -61,7 +61,7 @@ import ZooKeeperTestKit
         interrupts: Bool
     ) async throws {
         var random = generator
-        let client = try await ensemble.connect(.quiet("memory:2181"))
+        let client = try await ensemble.connect()
         let recipe = try client.batchClaim("/jobs")
         for _ in 0..<25 {
             let fault = Int.random(in: interrupts ? 0..<10 : 0..<3, using: &random)
@@ -180,8 +180,8 @@ import ZooKeeperTestKit
     /// The session survives and the application still references the lost batch, so neither expiry nor deinitialization
     /// frees its items.
     @Test func lostBatchIsFreedEvenWhileStillReferenced() async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        try await ensemble.with(InterceptedEnsemble.patient) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
             let jobs = try client.batchClaim("/jobs")
             let session = client.sessionID
             await #expect(throws: LockError.self) {

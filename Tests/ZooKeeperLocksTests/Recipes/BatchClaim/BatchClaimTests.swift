@@ -9,9 +9,6 @@ import ZooKeeperTestKit
 @Suite(.lightweight) struct BatchClaimTests {
     static func items(_ range: Range<Int>) -> [String] { range.map { "row-\($0)" } }
 
-    /// A configuration whose session timeout is long enough that sessions do not expire on an overloaded machine.
-    private static let longSession = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(60))
-
     /// Returns the claim and attempt znodes that remain under the recipe's path.
     static func leftovers(_ recipe: BatchClaim) async throws -> [String] {
         var names: [String] = []
@@ -200,8 +197,8 @@ import ZooKeeperTestKit
 
     /// A claim that is waiting for a connection may find that its session has already expired.
     @Test func pendingClaimContinuesInNextSession() async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(5))
-        try await ensemble.with(Self.longSession) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
             let jobs = try client.batchClaim("/jobs")
             await (try await jobs.claim(["a"], upTo: 1)).release()
             let session = client.sessionID
@@ -223,7 +220,7 @@ import ZooKeeperTestKit
     }
 
     @Test func exceedingMaximumHoldFreesItemsForOtherWorkers() async throws {
-        try await MemoryEnsemble(tickTime: .seconds(5)).with(Self.longSession) { client in
+        try await MemoryEnsemble().with { client in
             var options = BatchClaim.Options()
             // Long enough for this task to subscribe to the events first, even on a busy machine.
             options.maximumHold = .seconds(8)
@@ -246,8 +243,8 @@ import ZooKeeperTestKit
     /// The session survives, but the client cannot know that while it is disconnected. The work on the batch may be
     /// incomplete, so its items count as unfinished.
     @Test func disconnectedBatchIsLostBeforeSessionExpires() async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        try await ensemble.with(InterceptedEnsemble.patient) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
             let jobs = try client.batchClaim("/jobs")
             let batch = try await jobs.claim(["a", "b"], upTo: 2)
             let session = client.sessionID
@@ -302,7 +299,7 @@ import ZooKeeperTestKit
     }
 
     @Test func droppedBatchIsReleasedAsUnfinished() async throws {
-        try await MemoryEnsemble().with(.quiet("memory:2181")) { client in
+        try await MemoryEnsemble().with { client in
             let jobs = try client.batchClaim("/jobs")
             _ = try await jobs.claim(["a", "b"], upTo: 2)
             // The dropped batch's deletes were sent earlier in the same session, so they are applied before this claim.

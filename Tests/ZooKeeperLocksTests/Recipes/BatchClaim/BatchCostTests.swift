@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 @Suite(.cpuBound) struct BatchCostTests {
     /// The session notifies a batch once for each of its items.
     @Test func losingABatchHasLinearCost() async throws {
-        try await MemoryEnsemble.allowingLongSessions().with(InterceptedEnsemble.patient) { client in
+        try await MemoryEnsemble().with { client in
             let (recipe, session) = (try client.batchClaim("/rows"), try #require(client.currentSession))
             session.end(.closed)
             expectLinearCost(upTo: 4_000) { count in

@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 /// Tests items that cannot be the name of a znode.
 @Suite(.lightweight) struct ItemNameTests {
     private let ensemble = MemoryEnsemble()
-    private let configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(60))
+    private let configuration = MemoryEnsemble.testConfiguration
         .with(behavior: .v3)
 
     @Test func everyKeyIsAnItemOfItsOwn() async throws {

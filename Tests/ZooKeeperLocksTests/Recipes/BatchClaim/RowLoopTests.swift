@@ -43,7 +43,7 @@ import ZooKeeperTestKit
     }
 
     private let ensemble = MemoryEnsemble()
-    private let configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(60))
+    private let configuration = MemoryEnsemble.testConfiguration
 
     /// Keep this the same as the loop in `BatchClaims.md`.
     private func process(_ unfinishedRows: [String], _ jobs: BatchClaim, _ table: Table) async throws {

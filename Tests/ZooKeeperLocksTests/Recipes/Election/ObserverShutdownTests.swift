@@ -23,7 +23,7 @@ import ZooKeeperTestKit
     @Test(arguments: Observed.allCases, [false, true]) func shutdownEndsTheSequence(observed: Observed, ofClient: Bool)
         async throws
     {
-        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: .v4)) { client, _ in
+        try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v4)) { client, _ in
             let (sequence, elements) = (try observed.sequence(on: client), Counter())
             try await testGracefulShutdown { trigger in
                 let observer = Task { for try await _ in sequence { elements.add() } }
@@ -37,7 +37,7 @@ import ZooKeeperTestKit
     @Test(arguments: Observed.allCases, [false, true]) func sequenceContinuesInABodyAndBeforeVersion4(
         observed: Observed, inBody: Bool
     ) async throws {
-        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: inBody ? .v4 : .v3)) {
+        try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: inBody ? .v4 : .v3)) {
             client, _ in
             func yieldsAChange() async throws -> Bool {
                 var count = 0
@@ -63,7 +63,7 @@ import ZooKeeperTestKit
     @Test(arguments: Observed.allCases) func sequenceThatStartsDuringAShutdownYieldsTheCurrentValue(observed: Observed)
         async throws
     {
-        try await InterceptedEnsemble().with(InterceptedEnsemble.patient.with(behavior: .v4)) { client, _ in
+        try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v4)) { client, _ in
             try await testGracefulShutdown { trigger in
                 trigger.triggerGracefulShutdown()
                 var count = 0

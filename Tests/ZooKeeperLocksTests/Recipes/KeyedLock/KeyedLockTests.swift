@@ -212,9 +212,9 @@ import _ZooKeeperMutex
 
     /// Waiters have no other defence against the servers' replay bug.
     @Test(arguments: [["a"], ["a", "b"]]) func pathOfAKeyIsKeptAfterAWait(keys: [String]) async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        try await ensemble.with(InterceptedEnsemble.patient) { client in
-            let other = try await ensemble.connect(InterceptedEnsemble.patient)
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
+            let other = try await ensemble.connect()
             let held = try await other.keyedLock("/keys").acquire("a")
             let orders = try client.keyedLock("/keys")
             async let waiter = keys.count == 1 ? orders.acquire("a") : orders.acquire(keys)
@@ -231,9 +231,9 @@ import _ZooKeeperMutex
     }
 
     @Test(arguments: [false, true]) func onlyTheKeyThatHadToWaitKeepsItsPath(givesUp: Bool) async throws {
-        let ensemble = MemoryEnsemble.allowingLongSessions()
-        try await ensemble.with(InterceptedEnsemble.patient) { client in
-            let other = try await ensemble.connect(InterceptedEnsemble.patient)
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
+            let other = try await ensemble.connect()
             let held = try await other.keyedLock("/keys").acquire("c")
             let orders = try client.keyedLock("/keys")
             let keys = try #require(client.keeper.currentSession).services.keys

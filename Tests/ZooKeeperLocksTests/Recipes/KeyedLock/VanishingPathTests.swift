@@ -66,7 +66,8 @@ import ZooKeeperTestKit
 
     @Test func nestedMultiLockCountsTheChrootInTheSizeOfItsTransaction() async throws {
         let ensemble = MemoryEnsemble()
-        let configuration = ZooKeeperClient.Configuration.quiet("memory:2181/" + String(repeating: "r", count: 400))
+        let configuration = MemoryEnsemble.testConfiguration.with(
+            servers: "memory:2181/" + String(repeating: "r", count: 400))
         try await ensemble.createRoot(configuration)
         try await ensemble.with(configuration) { client in
             var options = MultiLock.Options()

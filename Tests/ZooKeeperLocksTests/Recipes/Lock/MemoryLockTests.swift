@@ -305,7 +305,7 @@ import _ZooKeeperMutex
             await (try await lock.acquire()).release()
             for _ in 0..<20 {
                 try await ensemble.dropNextReply(of: client)
-                let lease = try await lock.acquire(timeout: .seconds(10))
+                let lease = try await lock.acquire(timeout: .seconds(600))
                 #expect(try await client.children(lock.path).count == 1)
                 await lease.release()
                 try await waitForChildren(of: lock, count: 0)
@@ -318,7 +318,7 @@ import _ZooKeeperMutex
         try await ensemble.with { client in
             let lock = try client.lock("/lock")
             for _ in 0..<20 {
-                let lease = try await lock.acquire(timeout: .seconds(10))
+                let lease = try await lock.acquire(timeout: .seconds(600))
                 try await ensemble.dropNextReply(of: client)
                 await lease.release()
                 try await waitForChildren(of: lock, count: 0)

@@ -34,7 +34,7 @@ import ZooKeeperTestKit
                 try await generic(lock)
                 try await lock.withLock { expectOrigin($0) }
                 _ = try await lock.withLockIfAvailable { expectOrigin($0) }
-                _ = try await lock.withLockIfAvailable(timeout: .seconds(30)) { expectOrigin($0) }
+                _ = try await lock.withLockIfAvailable(timeout: .seconds(600)) { expectOrigin($0) }
             }
             await checked(try await client.lock("/lock").acquireLease(timeout: nil))
         }

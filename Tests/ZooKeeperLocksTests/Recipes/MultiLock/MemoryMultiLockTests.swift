@@ -58,7 +58,7 @@ import ZooKeeperTestKit
             try await locks.withLocks { _ in }
             for _ in 0..<20 {
                 try await ensemble.dropNextReply(of: client)
-                let lease = try await locks.acquire(timeout: .seconds(10))
+                let lease = try await locks.acquire(timeout: .seconds(600))
                 for path in locks.paths {
                     let tokens = try await client.queue(of: path).entries.map(\.fencingToken)
                     #expect(tokens == [lease.fencingToken])
@@ -74,7 +74,7 @@ import ZooKeeperTestKit
         try await ensemble.with { client in
             let locks = try client.multiLock(Self.paths)
             for _ in 0..<20 {
-                let lease = try await locks.acquire(timeout: .seconds(10))
+                let lease = try await locks.acquire(timeout: .seconds(600))
                 try await ensemble.dropNextReply(of: client)
                 await lease.release()
                 try await waitForEmptyQueues(locks)
@@ -118,7 +118,7 @@ import ZooKeeperTestKit
             options.maximumHold = .seconds(1)
             let locks = try client.multiLock(Self.paths, options: options)
             let lease = try await locks.acquire()
-            let next = try await client.multiLock(Self.paths.reversed()).acquire(timeout: .seconds(20))
+            let next = try await client.multiLock(Self.paths.reversed()).acquire(timeout: .seconds(600))
             #expect(!lease.isHeld && next.fencingToken > lease.fencingToken)
             #expect(throws: LockError.lost(locks.paths[0], .heldTooLong, token: lease.fencingToken)) {
                 try lease.checkHeld()

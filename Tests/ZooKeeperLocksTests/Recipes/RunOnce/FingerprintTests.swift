@@ -9,11 +9,11 @@ import _ZooKeeperMutex
 @Suite(.lightweight) struct FingerprintTests {
     private struct Failure: Error {}
 
-    private let ensemble = MemoryEnsemble.allowingLongSessions()
+    private let ensemble = MemoryEnsemble()
     private let path = NodePath(unchecked: "/payments/1")
 
     private func with(_ body: (ZooKeeperClient) async throws -> Void) async throws {
-        try await ensemble.with(InterceptedEnsemble.patient) { try await body($0) }
+        try await ensemble.with { try await body($0) }
     }
 
     private func once(_ client: ZooKeeperClient, _ fingerprint: String?, _ options: RunOnce.Options = .init()) throws
@@ -88,7 +88,7 @@ import _ZooKeeperMutex
     func waitersReceiveOnlyTheOutcomeOfTheirOwnRequest(sharesClient: Bool, fails: Bool) async throws {
         try await with { client in
             let blocker = try await client.lock(path.appending("lock")).acquire()
-            let other = sharesClient ? client : try await ensemble.connect(InterceptedEnsemble.patient)
+            let other = sharesClient ? client : try await ensemble.connect()
             let (runs, mismatches) = (Recorder<String>(), Recorder<String>())
             try await withThrowingDiscardingTaskGroup { group in
                 for (index, name) in Array(repeating: ["a", "b"], count: 20).joined().enumerated() {

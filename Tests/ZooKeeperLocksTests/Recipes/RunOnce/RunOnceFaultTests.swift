@@ -40,7 +40,7 @@ import ZooKeeperTestKit
     func everyGenerationHasOneResult(_ seed: UInt64) async throws {
         let ensemble = MemoryEnsemble()
         var clients: [ZooKeeperClient] = []
-        for _ in 0..<Self.clients { clients.append(try await ensemble.connect(.quiet("memory:2181"))) }
+        for _ in 0..<Self.clients { clients.append(try await ensemble.connect()) }
         var random = SeededGenerator(seed: seed)
         let comment: Comment = "ONCE_SEED=\(seed)"
         let observer = try await ensemble.connect()

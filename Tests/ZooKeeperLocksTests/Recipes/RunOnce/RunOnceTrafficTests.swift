@@ -16,7 +16,7 @@ import _ZooKeeperMutex
 
     /// Runs `body` with a new client, whose requests are recorded.
     private func with(_ version: Version = .v3, _ body: (RunOnce) async throws -> Void) async throws {
-        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: version)) { client, interceptor in
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: version)) { client, interceptor in
             interceptor.setRule { [requests] in
                 requests.append($0)
                 return .forward
@@ -55,8 +55,8 @@ import _ZooKeeperMutex
     }
 
     @Test func resultIsReturnedAlthoughTheLeaseAndTheResponseAreLost() async throws {
-        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
-        try await ensemble.with(InterceptedEnsemble.patient.with(behavior: .v3)) { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with(MemoryEnsemble.testConfiguration.with(behavior: .v3)) { client in
             let result = try await client.runOnce("/once").value { lease in
                 try await ensemble.dropNextReply(of: client)
                 lease.holder.endEarly(.leaseExpired)
@@ -194,7 +194,7 @@ import _ZooKeeperMutex
     }
 
     @Test func callThatWaitsForRoomReceivesTheResult() async throws {
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.maximumEphemeralBytes = 4000
         try await ensemble.with(configuration) { full, _ in
             let admission = try #require(full.currentSession).services

@@ -140,9 +140,9 @@ private struct RandomJob {
 
     init(seed: UInt64) async throws {
         random = SeededGenerator(seed: seed)
-        var configuration = InterceptedEnsemble.patient
+        var configuration = MemoryEnsemble.testConfiguration
         configuration.logger = Logger(label: "job") { [reports] _ in Handler(reports: reports) }
-        let client = try await MemoryEnsemble.allowingLongSessions().connect(configuration)
+        let client = try await MemoryEnsemble().connect(configuration)
         control = try client.schedule(Self.path, on: .onRequest, options: .init(clock: clock)).control
     }
 

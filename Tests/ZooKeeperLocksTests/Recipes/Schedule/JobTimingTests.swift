@@ -90,7 +90,7 @@ import MetricsTestKit
             var now: Date { january(5, 0, readings.add()) }
             func sleep(until date: Date) async throws {}
         }
-        try await MemoryEnsemble().with(.quiet("memory:2181")) { client in
+        try await MemoryEnsemble().with { client in
             let hasRun = Promise<Void>()
             let job = try client.schedule("/job", every: .seconds(60), options: .init(clock: RacingClock()))
             let instance = Task { try await job.run { _, _ in hasRun.resolve(()) } }

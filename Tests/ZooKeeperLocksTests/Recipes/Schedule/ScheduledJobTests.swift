@@ -38,7 +38,7 @@ import MetricsTestKit
                 var options = options
                 options.clock = SkewedClock(base: time, offset: offset)
                 group.addTask { [options] in
-                    let client = try await ensemble.connect(.quiet("memory:2181"))
+                    let client = try await ensemble.connect()
                     try await client.schedule(path, on: schedule, options: options).run { date, _ in
                         try await body(Int(date.timeIntervalSince1970), instance, client)
                     }

@@ -11,7 +11,7 @@ import ZooKeeperTestKit
             let orders = try client.stripedLock("/orders", stripes: 1)
             try await orders.withLock("a") { outer in
                 let token = try await orders.withLock("b") { _ in
-                    try await orders.withLocksIfAvailable(["c", "d"], timeout: .seconds(30)) { $0.fencingToken }
+                    try await orders.withLocksIfAvailable(["c", "d"], timeout: .seconds(600)) { $0.fencingToken }
                 }
                 #expect(token == outer.fencingToken)
                 try await outer.proveHeld()

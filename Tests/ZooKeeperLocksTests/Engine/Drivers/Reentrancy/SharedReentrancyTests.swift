@@ -151,7 +151,7 @@ import _ZooKeeperMutex
                 }
                 #expect(detail.contains("holds 1 of 3 permits requested 2 more"), "\(detail)")
                 // With a timeout the wait is allowed, because it is bounded and the other waiter may leave first.
-                let waiter = Task { try await exports.withPermits(2, timeout: .seconds(20)) { _ in } }
+                let waiter = Task { try await exports.withPermits(2, timeout: .seconds(600)) { _ in } }
                 try await waitForChildren(of: exports.path, client, count: 4)
                 large.cancel()
                 _ = try? await large.value
