@@ -28,6 +28,9 @@ struct RequestTable {
         var isSent: Bool
         /// Whether its caller would get an unknown outcome if the connection ended.
         var isUnrepeatable: Bool = false
+        /// Whether it is an unrepeatable write that only the limit has kept from the current connection. It fails with
+        /// that connection as if it had been sent; see `PROTOCOL.md`.
+        var isBoundToConnection: Bool = false
         var hasPassedParkedRequests: Bool = false
         /// See ``Request/bufferedSize``.
         var size: Int32 = 0
@@ -59,11 +62,11 @@ struct RequestTable {
     /// Whether the requests may exceed a server's receive window, which starts at 64 KiB on Linux.
     var mayFillWindow: Bool { size - count * (Request.overhead - Request.headerSize) > 48 << 10 }
 
-    /// Returns whether the transport has a request that meets `condition`, and whose caller is still waiting.
-    func hasSentRequest(where condition: (Details) -> Bool = { _ in true }) -> Bool {
+    /// Returns whether a request meets `condition`, and its caller is still waiting.
+    func hasRequest(where condition: (Details) -> Bool) -> Bool {
         var isFound = false
         slots.forEach { _, slot in
-            if case .waiting(let entry) = slot, entry.details.isSent, condition(entry.details) { isFound = true }
+            if case .waiting(let entry) = slot, condition(entry.details) { isFound = true }
         }
         return isFound
     }
@@ -118,6 +121,19 @@ struct RequestTable {
         backlog.remove(entry.details.size)
         slots[id.key] = .waiting(entry)
         return true
+    }
+
+    /// Sets ``Details/isBoundToConnection`` if the request is an unrepeatable write.
+    mutating func setBoundToConnection(_ isBound: Bool, for id: RequestID) {
+        guard case .waiting(var entry) = slots[id.key], entry.details.isUnrepeatable else { return }
+        entry.details.isBoundToConnection = isBound
+        slots[id.key] = .waiting(entry)
+    }
+
+    /// Removes a parked request if it must fail with its connection.
+    mutating func removeIfBoundToConnection(_ id: RequestID) -> Entry? {
+        guard case .waiting(let entry) = slots[id.key], entry.details.isBoundToConnection else { return nil }
+        return cancel(id)
     }
 
     /// Removes an abandoned request that will never receive a response, and returns the watch that it would have set.

@@ -61,6 +61,7 @@ extension Session {
                 return true
             }
             guard wasConnected else { return }
+            failBoundWrites()
             delegate?.sessionDidDisconnect(self)
             notify(.suspended)
         case .expired: end(.sessionExpired)

@@ -63,6 +63,7 @@ extension Session {
         if !core.mayFillWindow { reportPendingSize(&core) }
         if details.isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request, owner))
+        if core.hasUsableConnection { core.requests.setBoundToConnection(true, for: id) }
         core.requests.backlog.recordParked()
         return .parked
     }
@@ -199,8 +200,10 @@ extension RequestTable.Details {
 
     /// Converts a transport error to the failure that the request's caller receives.
     func failure(_ error: TransportError) -> RequestFailure {
-        RequestFailure(
-            error.code, outcomeIsUnknown: isWrite && isSent && error.mayBeExecuted, wasNeverSent: !isSent,
+        let hasLostConnection = error.code == .connectionLost || error.code.endsSession
+        let countsAsSent = isSent || (isBoundToConnection && hasLostConnection)
+        return RequestFailure(
+            error.code, outcomeIsUnknown: isWrite && countsAsSent && error.mayBeExecuted, wasNeverSent: !countsAsSent,
             failedOperation: error.failedOperation, detail: error.detail)
     }
 }

@@ -104,6 +104,7 @@ extension Session {
                 core.timeout = timeout
                 if let next = core.takeNextParked() { return (next, nil) }
 
+                core.setParkedWritesBound(true)
                 core.connectionStatus = .connected
                 core.server = server
                 core.epoch += 1
@@ -127,6 +128,18 @@ extension Session {
         while let next = core.withLock({ $0.takeNextParked() }) {
             guard sendParked(next) else { return }
         }
+    }
+
+    /// Fails the parked writes that are bound to a connection that has just been lost.
+    func failBoundWrites() {
+        let writes = core.withLock { core in
+            let ids = core.parked.map(\.id)
+            let writes = ids.compactMap { core.requests.removeIfBoundToConnection($0) }
+            core.purgeParked()
+            return writes
+        }
+        let error = TransportError(code: .connectionLost, mayBeExecuted: true)
+        for write in writes { write.completion(.failure(write.details.failure(error))) }
     }
 
     /// Returns whether the transport is still usable. Call this only on the thread that delivers the transport's events,
@@ -154,6 +167,11 @@ extension Session.Core {
     func hasParkedRequest(submittedBy time: Uptime) -> Bool {
         guard let oldest = parked.lazy.compactMap({ requests.start(of: $0.id) }).first else { return false }
         return oldest <= time
+    }
+
+    /// Sets whether the parked writes that cannot be repeated fail with the current connection.
+    mutating func setParkedWritesBound(_ isBound: Bool) {
+        for request in parked { requests.setBoundToConnection(isBound, for: request.id) }
     }
 
     /// Discards the parked requests whose callers have stopped waiting.

@@ -94,13 +94,60 @@ import _ZooKeeperMutex
         #expect(session.validUntil(confirmed: false) != nil)
     }
 
-    @Test func onlyAWriteThatWasSentPreventsAFailover() async throws {
-        fill()
+    /// Starts an application's write, and returns once it is the last parked request.
+    private func parkWrite() async throws -> Task<RequestResult, Never> {
         let call = Task { await session.perform(write, deadline: deadline, isUnrepeatable: true) }
-        try await waitUntil { session.core.withLock { $0.parked.count == 1 } }
+        try await waitUntil { session.core.withLock { $0.parked.last?.request.isWrite == true } }
+        return call
+    }
+
+    private func disconnect() {
+        completeSent(with: .failure(lost))
+        session.connectionChanged(.disconnected)
+    }
+
+    @Test func writeThatWouldFailPreventsAFailover() async throws {
+        fill()
         #expect(session.silence != nil)
+        let call = try await parkWrite()
+        #expect(session.silence == nil)
         completeSent()
         #expect(session.silence == nil)
+        completeSent()
+        #expect(await call.value == .success(.done))
+    }
+
+    @Test(arguments: [false, true]) func writeThatWaitsForRoomFailsWithItsConnection(startsDisconnected: Bool)
+        async throws
+    {
+        if startsDisconnected { disconnect() }
+        fill()
+        let call = try await parkWrite()
+        if startsDisconnected { connect() }
+        disconnect()
+        connect()
+        #expect(sent.isEmpty)
+        completeSent()
+        #expect(await call.value == .failure(RequestFailure(.connectionLost, outcomeIsUnknown: true)))
+    }
+
+    @Test func writeThatWaitsForRoomIsNotRepeatedInTheNextSession() async throws {
+        fill()
+        let call = try await parkWrite()
+        session.connectionChanged(.expired)
+        #expect(await call.value == .failure(RequestFailure(.sessionExpired, outcomeIsUnknown: true)))
+    }
+
+    @Test func writeThatWaitsForRoomSurvivesTheReplacementOfADrainedConnection() async throws {
+        fill()
+        let call = try await parkWrite()
+        let requests = transport.requests.withLock { exchange(&$0, with: []) }
+        // These results do not resume sending, just like responses during a replacement.
+        for request in requests { session.complete(request.id, .success(.done), isEvent: false) }
+        session.leaveWhenDrained(epoch: session.epoch)
+        session.complete(try #require(transport.ids.last), .success(.done), isEvent: false)
+        disconnect()
+        connect()
         completeSent()
         #expect(await call.value == .success(.done))
     }

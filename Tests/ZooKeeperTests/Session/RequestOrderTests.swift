@@ -14,6 +14,11 @@ import _ZooKeeperMutex
     /// The call with the index *N* writes the version *N*.
     private var calls: [Task<RequestResult, Never>] = []
     private var completedCount = 0
+    private var isUnrepeatable = false
+    /// The calls that were started on a connection, and had not been sent when it was lost.
+    private var stranded: Set<Int> = []
+    /// The number of calls that were started before the transport began to reject requests.
+    private var acceptedCount = 0
 
     init() throws { session = try .connected(over: transport) }
 
@@ -28,7 +33,10 @@ import _ZooKeeperMutex
         let number = calls.count
         let request = Request.set(.root, data: data, version: Int32(number))
         let deadline = ContinuousClock.now + (timesOut ? .zero : Session.testTimeout)
-        calls.append(Task { [session] in await session.perform(request, deadline: deadline) })
+        calls.append(
+            Task { [session, isUnrepeatable] in
+                await session.perform(request, deadline: deadline, isUnrepeatable: isUnrepeatable)
+            })
         if timesOut {
             _ = await calls[number].value
             return
@@ -47,19 +55,22 @@ import _ZooKeeperMutex
     /// A transport rejects requests before it reports the end of its connection.
     private mutating func advanceOutage(failsAgain: Bool) {
         if transport.submitError.withLock({ $0 == nil }) {
+            acceptedCount = calls.count
             return transport.submitError.withLock { $0 = TransportError(code: .connectionLost, mayBeExecuted: false) }
         }
         if session.connectionStatus == .connected {
             let error = TransportError(code: .connectionLost, mayBeExecuted: true)
             while !inFlight.isEmpty { completeNext(with: .failure(error)) }
+            stranded.formUnion(Set(0..<acceptedCount).subtracting(sentNumbers))
             return session.connectionChanged(.disconnected)
         }
         if !failsAgain { transport.submitError.withLock { $0 = nil } }
         session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
     }
 
-    @Test(arguments: 1...UInt64(TestSelection.size(40, quick: 5)))
-    mutating func requestsReachTheTransportInOrderOrHaveAKnownOutcome(seed: UInt64) async throws {
+    @Test(arguments: 1...UInt64(TestSelection.size(40, quick: 5)), [false, true])
+    mutating func requestsReachTheTransportInOrderOrHaveAKnownOutcome(seed: UInt64, isUnrepeatable: Bool) async throws {
+        self.isUnrepeatable = isUnrepeatable
         defer { session.end(.closed) }
         var random = SeededGenerator(seed: seed)
         var passingHeartbeats = 0
@@ -87,11 +98,14 @@ import _ZooKeeperMutex
 
         let sent = sentNumbers
         #expect(sent == Set(sent).sorted())
+        // A write that the client does not repeat must not follow a lost one on the next connection.
+        if isUnrepeatable { #expect(stranded.isDisjoint(with: sent)) }
         #expect(passingHeartbeats > 0)
         try #require(session.core.withLock { $0.requests.count == 0 && $0.sendsRequests })
         for (number, call) in calls.enumerated() {
             guard case .failure(let failure) = await call.value else { continue }
-            #expect(failure.outcomeIsUnknown == sent.contains(number), "\(number): \(failure)")
+            let isLost = isUnrepeatable && failure.code == .connectionLost
+            #expect(failure.outcomeIsUnknown == (isLost || sent.contains(number)), "\(number): \(failure)")
         }
     }
 }

@@ -15,11 +15,12 @@ extension Session {
         core.withLock { core in
             guard core.connectionStatus == .connected, let start = core.silence.start else { return nil }
             // Only a holder's lease is worth failing a write that the client cannot repeat, or a large one that may still
-            // be crossing a slow link. A parked write would not fail.
-            let isWorthAwaiting = { (request: RequestTable.Details) in
-                request.isUnrepeatable || request.size >= 128 << 10
+            // be crossing a slow link.
+            let isWorthAwaiting = { (request: RequestTable.Details) -> Bool in
+                guard request.isSent else { return request.isBoundToConnection }
+                return request.isUnrepeatable || request.size >= 128 << 10
             }
-            if core.lease.grantCount == 0, core.requests.hasSentRequest(where: isWorthAwaiting) { return nil }
+            if core.lease.grantCount == 0, core.requests.hasRequest(where: isWorthAwaiting) { return nil }
             return core.lease.silence(since: start)
         }
     }
@@ -88,12 +89,14 @@ extension Session {
     }
 
     /// Responses arrive in order, so one read usually suffices. Another thread may still have been about to send.
-    private func leaveWhenDrained(epoch: UInt64) {
+    func leaveWhenDrained(epoch: UInt64) {
         submitWithoutParking(.exists(.root, watch: nil), within: timeout) { [self] result in
             guard isConnected(epoch: epoch) else { return }
-            if result.isResponse, core.withLock({ $0.requests.hasSentRequest() }) {
+            if result.isResponse, core.withLock({ $0.requests.hasRequest(where: \.isSent) }) {
                 return leaveWhenDrained(epoch: epoch)
             }
+            // A drained connection loses no write, so the parked ones can follow on the next connection.
+            if result.isResponse { core.withLock { $0.setParkedWritesBound(false) } }
             transport.network?.leaveServer(because: .leaseGap)
         }
     }
