@@ -8,10 +8,11 @@ extension ZooKeeperClient {
     /// must commit. The transaction only checks that the root or chroot exists, so it changes no znode and needs no
     /// permission. If the client is disconnected, the call waits for it to reconnect. After a long pause of the servers, it
     /// also waits until the session's lease is long enough to grant a lock. A throttled request is retried until the timeout.
+    /// The check passes requests that wait in the client, so it can succeed while a burst of them delays lock calls.
     ///
     /// - Parameter timeout: The maximum time to wait, which must be positive. The call never waits longer than
     ///   ``Configuration/requestTimeout``.
-    /// - Throws: ``ZooKeeperError`` with the code `requestTimedOut` if the client cannot grant a lock in time,
+    /// - Throws: ``ZooKeeperError`` with the code `requestTimedOut` if there is no quorum or no such lease in time,
     ///   `invalidTimeout` if `timeout` is not positive, `chrootMissing` if the chroot does not exist, or one of the
     ///   errors common to all requests.
     public func checkReadiness(timeout: Duration = .seconds(2)) async throws(ZooKeeperError) {
@@ -36,7 +37,8 @@ extension ZooKeeperClient {
             let timedOut =
                 "no quorum responded within \(limit), and the client's state is '\(state)'; check that a majority of "
                 + "the servers is running and reachable"
-            let lacksQuorum = error.code == .requestTimedOut && error.detail != Session.shortLeaseDetail
+            let hasOtherCause = error.detail == Session.shortLeaseDetail || error.detail == Session.backlogDetail
+            let lacksQuorum = error.code == .requestTimedOut && !hasOtherCause
             throw ZooKeeperError(error.code, operation: operation, detail: lacksQuorum ? timedOut : error.detail)
         }
     }
@@ -54,7 +56,7 @@ extension Session {
         var throttling: RequestFailure?
         while true {
             reconnectIfLeaseIsStuck()
-            let result = await perform(.emptyWrite, deadline: deadline).map { _ in }
+            let result = await checkQuorum(by: deadline).map { _ in }
             switch result {
             case .success where !leaseValidity.isValid(at: .now): throttling = nil
             // A denied check never extends the lease, but the write of a lock call would.

@@ -57,11 +57,12 @@ extension Session {
         core.withLock { $0.lastBusyResponse.flatMap { .now - $0.time < .seconds(2) ? $0.code : nil } }
     }
 
+    static let backlogDetail: String =
+        "this client has more requests than the servers or the network can handle; send fewer at a time"
+
     /// The error detail for a request that has timed out, or an empty string if no cause is known.
     package var timeoutDetail: String {
-        if hasRequestBacklog, !hasRecentOutage {
-            return "this client has more requests than the servers or the network can handle; send fewer at a time"
-        }
+        if hasRequestBacklog, !hasRecentOutage { return Self.backlogDetail }
         let causes = transport.network?.connectionFailures.map(\.description) ?? []
         return causes.isEmpty ? "" : "the client has no connection (\(causes.joined(separator: "; ")))"
     }

@@ -81,9 +81,7 @@ extension Session {
     // MARK: Sending the parked requests
 
     /// Whether the session is connected, but requests are waiting for those in flight.
-    package var hasRequestBacklog: Bool {
-        core.withLock { $0.hasUsableConnection && $0.requests.backlog.parksRequests }
-    }
+    package var hasRequestBacklog: Bool { core.withLock { $0.hasRequestBacklog } }
 
     /// Returns the deadline for a request that frees a znode or records finished work, and is repeated until it succeeds.
     ///
@@ -160,6 +158,8 @@ extension Session.Core {
     var hasUsableConnection: Bool {
         if case .connected = connectionStatus { !lease.isReconnecting } else { false }
     }
+
+    var hasRequestBacklog: Bool { hasUsableConnection && requests.backlog.parksRequests }
 
     var sendsRequests: Bool { hasUsableConnection && !requests.backlog.parksRequests }
 

@@ -36,6 +36,8 @@ package final class Session: Sendable {
     struct Core {
         var requests = RequestTable()
         var parked = ParkedRequests()
+        /// The readiness checks that have passed the parked requests, and are still in flight.
+        var passingCheckCount: Int = 0
         var watches: WatchTable
         var connectionStatus = ConnectionStatus.connecting
         var epoch: UInt64 = 0
