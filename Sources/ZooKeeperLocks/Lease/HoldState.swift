@@ -17,9 +17,13 @@ struct HoldState<Event: HoldEvent>: Sendable {
     var isOverdue = false
     /// The steps of a loss that no thread has begun yet.
     private var pending: (stop: Bool, report: Bool) = (false, false)
+    /// Whether the holder is deleting its own znodes. The deletion still ends the lease, but is not logged or counted.
+    var expectsDeletion: Bool = false
     var bodyStage = BodyStage.notStarted
     /// Whether the lease has ended while a watchdog was running, so that the last watchdog releases the lock.
-    private(set) var isLeftToWatchdogs = false
+    var isLeftToWatchdogs: Bool { watchdogWait != nil }
+    /// Resolved when the body's caller need not wait for that watchdog any longer.
+    private(set) var watchdogWait: Promise<Void>?
     /// The number of `withWatchdog` closures that are running.
     var watchdogCount: Int32 = 0
     var collection = GrantCollection.collected
@@ -132,7 +136,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// Postpones the release, and returns the streams to finish. Returns `nil` if no watchdog needs the lock.
     mutating func leaveToWatchdogs() -> [Stream]? {
         guard watchdogCount > 0, !isReleased else { return nil }
-        isLeftToWatchdogs = true
+        if watchdogWait == nil { watchdogWait = Promise() }
         // The steps of a loss finish the streams, after they have delivered its event.
         guard loss == nil else { return [] }
         defer { streams = [:] }

@@ -193,7 +193,7 @@ public final class Lease: Sendable {
         let mustRelease = end()
         guard mustRelease else { return }
         let isPostponed = holder.leaveReleaseToWatchdogs()
-        if !isPostponed { await holder.release() }
+        if isPostponed { await holder.waitBrieflyForWatchdogs() } else { await holder.release() }
     }
 
     /// Ends this lease, and returns whether the caller must release the lock.

@@ -91,6 +91,32 @@ import ZooKeeperTestKit
         }
     }
 
+    /// A closure whose last statement resumes the body ends just after that body.
+    @Test(arguments: [DistributedLock.Fairness.strict, .perProcess(maxConsecutive: 4)], [false, true])
+    func callWaitsBrieflyForAClosureThatIsAboutToEnd(fairness: DistributedLock.Fairness, releasesInBackground: Bool)
+        async throws
+    {
+        try await withClient { client in
+            var options = DistributedLock.Options()
+            options.fairness = fairness
+            if releasesInBackground { options.release = .background }
+            let lock = try client.lock("/resource", options: options)
+            for _ in 0..<20 {
+                let (closure, bodyEnd) = try await lock.withLock { lease in
+                    let closure = await startClosure(under: lease) { [events = lease.events] in
+                        for await _ in events {}
+                        await waitForTimers(dueWithin: .milliseconds(5))
+                    }
+                    return (closure, ContinuousClock.now)
+                }
+                let hasWaitedInVain = .now - bodyEnd >= .milliseconds(100)
+                let isFree = try await lock.withLockIfAvailable { _ in true } ?? false
+                #expect(isFree || hasWaitedInVain)
+                try await closure.value
+            }
+        }
+    }
+
     @Test func closureSeesTheEndOfItsBody() async throws {
         try await withClient { client in
             let closure = try await client.lock("/resource").withLock { lease in

@@ -13,7 +13,23 @@ extension LeaseHolder {
             return state.watchdogCount == 0 && state.isLeftToWatchdogs
         }
         guard mustRelease else { return false }
+        defer { withHoldState(\.watchdogWait)?.resolve(()) }
         return requestRelease()
+    }
+
+    /// Waits for the release if the last closure ends within 100 ms. A closure whose last statement resumes its body
+    /// ends just after that body, and the caller's next attempt must not find the lock busy.
+    func waitBrieflyForWatchdogs() async {
+        guard withHoldState(\.loss) == nil else { return }
+        guard let wait = withHoldState(\.watchdogWait) else { return }
+
+        let timer = TimerThread.shared.schedule(at: .now + .milliseconds(100)) { wait.resolve(()) }
+        let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { wait.resolve(()) }
+        await wait.value()
+        enclosingLoss?.end()
+        TimerThread.shared.cancel(timer)
+        // The end of a turn need not release the process's contender.
+        if contender.isReleased { await contender.release() }
     }
 
     func leaveReleaseToWatchdogs() -> Bool {
