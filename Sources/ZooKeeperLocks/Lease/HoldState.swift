@@ -104,6 +104,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// Whether ``takeStop()`` would return any streams.
     var mustEndStreams: Bool { pending.stop && !streams.isEmpty }
 
+    private var mustReportLoss: Bool { pending.report && !(expectsDeletion && loss == .nodeDeleted) }
+
     /// Records the loss, and returns `false` if the hold has already ended.
     mutating func recordLoss(_ reason: LossReason) -> Bool {
         guard loss == nil, !isReleased else { return false }
@@ -122,7 +124,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
 
     /// Returns the step that reports the loss, to the first caller after it.
     mutating func takeReport() -> LossReport? {
-        guard let loss, pending.report else { return nil }
+        guard let loss, mustReportLoss else { return nil }
         pending.report = false
         return LossReport(
             reason: loss, handlers: lossHandlers.entries.compactMap { $0.value.notify }, hold: hold.take())
@@ -158,8 +160,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
         guard !isReleased else { return nil }
         isReleased = true
 
-        var release = Release(hasPendingLoss: pending.stop || pending.report)
-        if !pending.report { release.hold = hold.take() }
+        var release = Release(hasPendingLoss: pending.stop || mustReportLoss)
+        if !mustReportLoss { release.hold = hold.take() }
         guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return release }
 
         // The steps of a loss finish the streams, after they have delivered its event.

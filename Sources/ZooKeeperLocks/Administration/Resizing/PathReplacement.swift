@@ -31,6 +31,22 @@ struct PathReplacement: Sendable {
     ///   ``LockError/timedOut(_:ahead:holder:)`` at the deadline; ``LockError/session(_:)``, with `notEmpty` if the
     ///   path has an application's data, or children that are not contenders.
     func run(_ plan: CallPlan) async throws(LockError) {
+        // The watch events for our own znodes precede the transaction's response, so only the outcome shows whether
+        // another client deleted them.
+        let holders = [lease, pathLease].compactMap { $0?.holder }
+        for holder in holders { holder.withHoldState { $0.expectsDeletion = true } }
+        do throws(LockError) {
+            try await commit(plan)
+        } catch {
+            for holder in holders {
+                holder.withHoldState { $0.expectsDeletion = false }
+                holder.finishLoss()
+            }
+            throw error
+        }
+    }
+
+    private func commit(_ plan: CallPlan) async throws(LockError) {
         var raisesVersion = true
         while true {
             do throws(ZooKeeperError) {
