@@ -15,7 +15,7 @@ public final class Lease: Sendable {
 
     /// The contender that was granted the lock, or one turn on a shared contender.
     let holder: any LeaseHolder
-    let origin: (file: String, line: Int)
+    let origin: CallSite
     /// Set for a nested `withLock` of a reentrant lock. It is resolved when the nested lease is released, which does
     /// not release the lock.
     private let nestedRelease: Promise<Void>?
@@ -25,7 +25,7 @@ public final class Lease: Sendable {
     init(of holder: some LeaseHolder, token: FencingToken, file: String, line: Int) {
         fencingToken = token
         self.holder = holder
-        origin = (file, line)
+        origin = CallSite(file: file, line: line)
         nestedRelease = nil
         holder.trackHold(in: holder.contender.lockQueue.metrics, of: holder.contender.client)
     }
@@ -34,7 +34,7 @@ public final class Lease: Sendable {
     init(joining lease: Lease, file: String, line: Int) {
         fencingToken = lease.fencingToken
         holder = lease.holder
-        origin = (file, line)
+        origin = CallSite(file: file, line: line)
         nestedRelease = Promise()
     }
 
@@ -80,9 +80,7 @@ public final class Lease: Sendable {
         if currentLoss() == nil {
             contender.client.configuration.logger.report(
                 .warning, "a lease was dropped without release(); releasing the lock now",
-                metadata: [
-                    "zookeeper.lock.node": "\(node)", "zookeeper.lock.acquired": "\(origin.file):\(origin.line)",
-                ])
+                metadata: origin.annotating(["zookeeper.lock.node": "\(node)"]))
         }
         // Release a lost lease too. Its session and znode may still exist, and a holder that was notified of a loss is
         // not expected to call `release()`.

@@ -62,16 +62,13 @@ extension LeaseHolder {
     ///
     /// The lease may already have expired, because a paused process or a suspended machine detects the loss only after
     /// it resumes. In that case, the body gets one more second to stop.
-    func scheduleOverrunCheck(origin: (file: String, line: Int)) {
+    func scheduleOverrunCheck(origin: CallSite) {
         TimerThread.shared.schedule(at: max(contender.validUntil, .now + Self.stopGracePeriod)) { [weak self] in
             guard let self, withHoldState(\.bodyStage) == .running else { return }
             contender.client.reportLimited(
                 .error, "a withLock body is still running after its lease expired because it ignores its cancellation",
                 context: logContext,
-                metadata: [
-                    "zookeeper.lock.path": "\(contender.path)",
-                    "zookeeper.lock.acquired": "\(origin.file):\(origin.line)",
-                ])
+                metadata: origin.annotating(["zookeeper.lock.path": "\(contender.path)"]))
         }
     }
 }

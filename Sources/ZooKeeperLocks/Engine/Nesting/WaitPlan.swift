@@ -202,28 +202,27 @@ struct WaitPlan: Sendable {
             } else {
                 ("this lock", "use the outer lease, or set `isReentrant` if the recipe has that option")
             }
+        let origin = conflict.lease.origin.location.map { " (acquired at \($0))" } ?? ""
         return .wouldDeadlock(
-            conflict.path,
-            "the calling task already holds \(held) (acquired at \(ConflictReport(conflict).origin)) and would wait for itself: \(remedy)"
-        )
+            conflict.path, "the calling task already holds \(held)\(origin) and would wait for itself: \(remedy)")
     }
 }
 
 /// Describes a conflict without retaining its lease, because the plan lasts as long as the lease that it leads to.
 private struct ConflictReport {
     let path: NodePath
-    let origin: String
+    private let origin: CallSite
     private let client: ZooKeeperClient
 
     init(_ conflict: Nesting.Conflict) {
         path = conflict.path
         client = conflict.lease.client
-        origin = "\(conflict.lease.origin.file):\(conflict.lease.origin.line)"
+        origin = conflict.lease.origin
     }
 
     func warn(_ message: String) {
         client.configuration.logger.report(
             .warning, "\(message)",
-            metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.acquired": "\(origin)"])
+            metadata: origin.annotating(["zookeeper.lock.path": "\(path)"]))
     }
 }

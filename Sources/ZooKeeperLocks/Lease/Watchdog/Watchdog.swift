@@ -81,10 +81,7 @@ final class Watchdog: Sendable {
         lease.client.reportLimited(
             .error, "a lease ended inside withWatchdog; the process will be killed unless the closure stops in time",
             context: lease.holder.logContext,
-            metadata: [
-                "zookeeper.lock.path": "\(lease.path)",
-                "zookeeper.lock.acquired": "\(lease.origin.file):\(lease.origin.line)",
-            ])
+            metadata: lease.origin.annotating(["zookeeper.lock.path": "\(lease.path)"]))
     }
 }
 
