@@ -6,6 +6,8 @@ struct SkippedPeriods: Sendable {
     private let timeline: JobTimeline
     /// Every period that is scheduled up to this time has been attempted or reported.
     private var accountedThrough: Int64?
+    /// The period in the job's record, which this instance remembers if the job is removed.
+    private var attemptedPeriod: Int64?
     private var reportedPeriod: Int64?
     /// When a period that began before this instance counts as missed. The time is `.max` while the lock is busy.
     private var miss: (period: Int64, time: Int64)?
@@ -22,11 +24,12 @@ struct SkippedPeriods: Sendable {
         let published = job.control?.timetable.map { ($0.next ?? .max) - 1 }
         let known = min(reached, accountedThrough ?? published ?? job.record?.scheduled ?? reached)
         accountedThrough = known
+        attemptedPeriod = job.record?.scheduled ?? attemptedPeriod.map { min($0, reached) }
         guard let current = job.position.current else { return [] }
         accountedThrough = max(known, current.start - 1)
 
         var start = known
-        if let attempted = job.record?.scheduled { start = max(start, attempted) }
+        if let attemptedPeriod { start = max(start, attemptedPeriod) }
         if let since = job.since { start = max(start, since) }
         let skipped = Dictionary(grouping: periods(after: start, before: current.start)) {
             period -> JobNotice.SkipReason in

@@ -147,6 +147,16 @@ import ZooKeeperTestKit
         #expect(job.periods.all == [january(5, 2)])
     }
 
+    @Test(arguments: [false, true]) func removalDoesNotReportACompletedPeriodAsMissed(hasJitter: Bool) async throws {
+        try await job.operate(hasJitter ? options() : .init()) { control in
+            try await job.clock.advance(to: january(6, 2) + 1)
+            try await control.remove()
+            try await job.clock.advance(to: january(7, 4))
+        }
+        #expect(job.periods.all == [january(5, 2), january(6, 2), january(7, 2)])
+        #expect(await job.lines(containing: "missed") == [])
+    }
+
     @Test func instanceWithoutTheOptionRunsThePeriodEarlierAndOnce() async throws {
         let instances = [try await job.start(options()), try await job.start()]
         try await job.clock.advance(to: january(6, 4), instances: 2)
