@@ -37,11 +37,11 @@ enum RecordText {
         case .value(let bytes)?, .superseded(let bytes)?:
             rows += [["Bytes:", "\(bytes.count)"], ["Value:", preview(text(bytes), length: 2000)]]
         case .failure(let description)?: rows.append(["Error:", description])
-        case .started?:
-            rows.append([
-                "Note:", "the work has begun but has no result, and calls with another fingerprint are rejected",
-            ])
+        case .started?: rows.append(["Note:", "the work has begun but has no result"])
         case .invalidated?, nil: break
+        }
+        if result?.hasFingerprint == true {
+            rows.append(["Note:", "a fingerprint is set, and calls with another fingerprint are rejected"])
         }
         return QueueText.aligned(rows)
     }

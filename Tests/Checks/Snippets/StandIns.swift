@@ -55,7 +55,7 @@ func exportAll(_ orders: [String]) async throws {}
 func transfer(from source: Int, to target: Int, token: FencingToken) async throws {}
 func settle(_ source: Int, _ target: Int) async throws {}
 func charge(idempotencyKey: String) async throws {}
-func charge(_ account: String, cents: Int, idempotencyKey: String) async throws -> String { standIn() }
+func charge(_ account: Int, cents: Int, idempotencyKey: String) async throws -> String { standIn() }
 func copyToFileShare() {}
 func blockingWork() {}
 func applyPendingMigrations() async throws {}

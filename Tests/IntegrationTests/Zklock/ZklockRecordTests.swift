@@ -61,6 +61,21 @@ import ZooKeeperLocks
         }
     }
 
+    @Test func storedResultShowsWhetherItHasAFingerprint() async throws {
+        try await withZklock { zklock, client in
+            var options = RunOnce.Options()
+            options.fingerprint = "secret"
+            try await client.runOnce("/pay/1", options: options).run { _ in }
+            try await client.runOnce("/pay/2").run { _ in }
+            let page = try await zklock.check("result show /pay/1", prints: "stored", "a fingerprint is set").output
+            #expect(!page.contains("secret") && !page.contains("c2VjcmV0"))
+            #expect(try await !zklock.check("result show /pay/2").output.contains("fingerprint"))
+
+            try await client.runOnce("/pay/1").invalidate()
+            #expect(try await !zklock.check("result show /pay/1", status: 1).output.contains("fingerprint"))
+        }
+    }
+
     @Test func otherDataIsNeitherListedNorChanged() async throws {
         try await withZklock { zklock, client in
             for path in ["/app/result", "/app/attempts/a"] { try await client.createIfMissing(path, data: [1]) }

@@ -17,12 +17,15 @@ package struct StoredResult: Sendable {
     package let owner: Owner?
     /// When it did so, in milliseconds since 1970 according to the server's clock.
     package let time: Int64
+    /// Whether calls with another fingerprint are rejected.
+    package let hasFingerprint: Bool
 
     fileprivate init?(_ data: [UInt8], _ stat: Stat, at path: NodePath) {
         guard let record = RunOnceRecord(data) else { return nil }
         self.path = path
         owner = record.owner
         time = stat.mtime
+        hasFingerprint = record.reservesPath
         state =
             switch record.kind {
             case .value(let bytes): .value(bytes)

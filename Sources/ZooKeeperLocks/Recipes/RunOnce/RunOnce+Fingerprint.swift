@@ -12,7 +12,9 @@ extension RunOnce {
         /// The path of the result.
         public let path: NodePath
 
-        static let detail: String = "the path belongs to a request with another fingerprint; use a new key"
+        static let detail: String =
+            "the path belongs to a request with another fingerprint; if this is a retry, keep its key and check that "
+            + "it produces the same fingerprint, because the work may already have been done"
 
         public var description: String { "run once \(path): \(Self.detail)" }
         public var errorDescription: String? { description }
