@@ -51,6 +51,11 @@ import Testing
         #expect(versions.filter(ServerResponse.mayDeleteWithoutPermission) == [[3, 7, 2], [3, 8, 6], [3, 9, 5]])
     }
 
+    @Test func versionsThatLetClientsTakeAnotherIdentityAreDetected() {
+        let versions = [[3, 7, 2], [3, 8, 7], [3, 8, 8], [3, 9, 6], [3, 9, 7], [3, 9, 10], [3, 10, 0]]
+        #expect(versions.filter(ServerResponse.mayAllowImpersonation) == [[3, 7, 2], [3, 8, 7], [3, 9, 6]])
+    }
+
     @Test func childCountAtContainerRemovalRateGetsAdvice() {
         #expect(DoctorCommand.adviceOnPaths(count: 9_999) == nil)
         #expect(DoctorCommand.adviceOnPaths(count: 10_000)?.contains("StripedLock") == true)

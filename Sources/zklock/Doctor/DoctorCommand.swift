@@ -198,12 +198,20 @@ struct DoctorCommand: AsyncParsableCommand {
                 "use swift-zookeeper-locks 0.9.0 or later in all clients, which makes this rare, and check fencing tokens; "
                     + "see \"Server versions\" in the manual")
         }
+        let securityAdvice = "update to \(ServerResponse.recommendedVersions); see \"Server versions\" in the manual"
         let permissiveServers = names(where: ServerResponse.mayDeleteWithoutPermission)
         if !permissiveServers.isEmpty {
             findings.warning(
                 "\(permissiveServers.joined(separator: ", ")): any client may be able to delete a stored result or an "
                     + "unused lock's path, whatever its ACL",
-                "if you rely on ACLs, update to 3.9.6 or later; see \"Server versions\" in the manual")
+                securityAdvice)
+        }
+        let unpatchedServers = names(where: ServerResponse.mayAllowImpersonation)
+        if !unpatchedServers.isEmpty {
+            findings.warning(
+                "\(unpatchedServers.joined(separator: ", ")): security fixes may be missing, including the one that "
+                    + "keeps a SASL client from taking another identity (CVE-2026-100252)",
+                securityAdvice)
         }
         let check = TimeoutCheck(servers: timings)
         for finding in check.findings { findings.add(finding) }

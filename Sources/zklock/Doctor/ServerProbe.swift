@@ -127,6 +127,14 @@ struct ServerResponse {
         version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 7] : [3, 9, 6])
     }
 
+    /// Whether the version may let a client that has logged in with SASL take another identity (CVE-2026-100252).
+    static func mayAllowImpersonation(_ version: [Int]) -> Bool {
+        version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 8] : [3, 9, 7])
+    }
+
+    /// The versions that have all known security fixes.
+    static let recommendedVersions: String = "3.9.7 or later (or 3.8.8)"
+
     /// The versions that the tests run on.
     static let testedVersions = "3.8.0 and 3.9.5"
 
