@@ -92,7 +92,7 @@ import _ZooKeeperProcessControl
             #expect(lines.contains { $0.word == word }, .timing(output))
         }
 
-        /// Expects the process to have continued for one stop margin after `cause`, and not until its lease expired.
+        /// Expects the process to be killed one stop margin after `cause`, which is earlier than the expiry of its lease.
         func expectKill(oneMarginAfter cause: Substring) throws {
             expectKill()
             let (start, last) = (try first(cause).time, try lastStep)
