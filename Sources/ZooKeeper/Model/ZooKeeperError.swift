@@ -48,8 +48,8 @@ public struct ZooKeeperError: Error, Hashable, Sendable {
     public var detail: String
     /// Whether the server may have executed the request even though no response arrived.
     ///
-    /// This is `true` if a write was sent, and then the connection was lost, the request timed out or was cancelled, or the
-    /// client was closed. Read the data back before you retry an operation that is not idempotent.
+    /// This is `true` if a write may have been sent, and then the connection was lost, the request timed out or was cancelled,
+    /// or the client was closed. Read the data back before you retry an operation that is not idempotent.
     public var outcomeIsUnknown: Bool
     /// The index of the operation that caused a transaction to fail.
     public var failedOperation: Int?

@@ -44,7 +44,7 @@ extension Session {
     /// Returns `nil` if the connection was lost.
     private func sendPassingCheck(by deadline: ContinuousClock.Instant) async -> RequestResult? {
         let outcome = Promise<RequestResult>()
-        submitHeartbeat(checking: [.root]) { [self] result in
+        submitHeartbeat(checking: [.root], within: deadline - .now) { [self] result in
             core.withLock { $0.passingCheckCount -= 1 }
             outcome.resolve(result)
         }

@@ -55,12 +55,16 @@ extension Session {
     /// Checks that `nodes` exist, ahead of the parked requests; see `PROTOCOL.md`.
     ///
     /// Without a connection, the heartbeat fails instead of being parked, because each connection starts with a new one.
-    func submitHeartbeat(checking nodes: [NodePath], handler: @escaping @Sendable (RequestResult) -> Void) {
+    ///
+    /// - Parameter limit: How long to wait for the response, if that is longer than the session timeout.
+    func submitHeartbeat(
+        checking nodes: [NodePath], within limit: Duration = .zero, handler: @escaping @Sendable (RequestResult) -> Void
+    ) {
         let request = Request.commit(nodes.map { .check($0, version: nil) })
         let id = core.withLock { core -> RequestID? in
             guard core.hasUsableConnection else { return nil }
             core.silence.expectResponse(at: .now)
-            let id = insertAsSent(request, within: core.timeout, handler, &core)
+            let id = insertAsSent(request, within: max(limit, core.timeout), handler, &core)
             reportPendingSize(&core)
             return id
         }

@@ -1,5 +1,6 @@
 import TestSupport
 import Testing
+import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
@@ -24,6 +25,26 @@ import Testing
                 requests.resume()
                 for check in checks { try await check.value }
             }
+        }
+    }
+
+    @Test func passingCheckMayWaitLongerThanTheSessionTimeout() async throws {
+        var configuration = MemoryEnsemble.testConfiguration
+        configuration.requestTimeout = .seconds(3600)
+        try await ensemble.with(configuration) { client, requests in
+            let session = try #require(client.currentSession)
+            requests.setRule { _ in .pause }
+            submitBurst(to: session)
+            let check = Task { try await client.checkReadiness(timeout: .seconds(3600)) }
+            try await waitUntil { requests.held.count == 4 }
+
+            let later = Uptime.now + configuration.sessionTimeout * 2
+            let isStillAwaited = session.core.withLock { core in
+                core.requests.hasRequest { $0.hasPassedParkedRequests && $0.deadline > later }
+            }
+            #expect(isStillAwaited)
+            requests.resume()
+            try await check.value
         }
     }
 
