@@ -117,6 +117,37 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The multi-lock keeps its second znode after the loss, as any lock does after `maximumHold`.
+    @Test func callWaitsBrieflyForAClosureAfterALoss() async throws {
+        try await withClient { client in
+            let locks = try client.multiLock(["/first", "/second"])
+            for _ in 0..<20 {
+                var closure: Task<Void, any Error>?
+                var bodyEnd = ContinuousClock.now
+                let error = await #expect(throws: LockError.self) {
+                    try await locks.withLock { lease in
+                        let hasEnded = Promise<Void>()
+                        defer { hasEnded.resolve(()) }
+                        closure = await startClosure(under: lease) {
+                            await hasEnded.value()
+                            await waitForTimers(dueWithin: .milliseconds(2))
+                        }
+                        let events = lease.events
+                        try await client.delete(lease.node)
+                        try? await lease.proveHeld()
+                        for await _ in events {}
+                        bodyEnd = .now
+                    }
+                }
+                let hasWaitedInVain = .now - bodyEnd >= .milliseconds(10)
+                let isFree = try await locks.withLockIfAvailable { _ in true } ?? false
+                #expect(error?.category == .lost)
+                #expect(isFree || hasWaitedInVain)
+                try await closure?.value
+            }
+        }
+    }
+
     @Test func closureSeesTheEndOfItsBody() async throws {
         try await withClient { client in
             let closure = try await client.lock("/resource").withLock { lease in

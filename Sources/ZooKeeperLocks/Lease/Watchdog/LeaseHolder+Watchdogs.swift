@@ -17,13 +17,15 @@ extension LeaseHolder {
         return requestRelease()
     }
 
-    /// Waits for the release if the last closure ends within 100 ms. A closure whose last statement resumes its body
+    /// Waits for the release if the last closure ends soon. A closure whose last statement resumes its body
     /// ends just after that body, and the caller's next attempt must not find the lock busy.
     func waitBrieflyForWatchdogs() async {
-        guard withHoldState(\.loss) == nil else { return }
         guard let wait = withHoldState(\.watchdogWait) else { return }
 
-        let timer = TimerThread.shared.schedule(at: .now + .milliseconds(100)) { wait.resolve(()) }
+        // After a loss, the caller may have to stop the closure before the kill, which can be only 100 ms away.
+        let isLost = withHoldState(\.loss) != nil
+        let limit: Duration = isLost ? .milliseconds(10) : .milliseconds(100)
+        let timer = TimerThread.shared.schedule(at: .now + limit) { wait.resolve(()) }
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { wait.resolve(()) }
         await wait.value()
         enclosingLoss?.end()
