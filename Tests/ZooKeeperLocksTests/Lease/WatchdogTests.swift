@@ -148,6 +148,28 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The caller may have to stop the closure before the process is killed.
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(20))) func lossShortensTheWaitForAClosure() async throws {
+        try await withClient { client in
+            var waits: [Duration] = []
+            for _ in 0..<20 {
+                let mayEnd = Promise<Void>()
+                let (closure, bodyEnd) = try await client.lock("/resource").withLock { lease in
+                    let closure = await startClosure(under: lease) { [events = lease.events] in
+                        for await _ in events {}
+                        try? await client.delete(lease.node)
+                        await mayEnd.value()
+                    }
+                    return (closure, ContinuousClock.now)
+                }
+                waits.append(.now - bodyEnd)
+                mayEnd.resolve(())
+                try await closure.value
+            }
+            #expect(waits.contains { $0 < .milliseconds(100) }, .timing("\(waits)"))
+        }
+    }
+
     @Test func closureSeesTheEndOfItsBody() async throws {
         try await withClient { client in
             let closure = try await client.lock("/resource").withLock { lease in

@@ -22,13 +22,15 @@ extension LeaseHolder {
     func waitBrieflyForWatchdogs() async {
         guard let wait = withHoldState(\.watchdogWait) else { return }
 
+        let timer = TimerThread.shared.schedule(at: .now + .milliseconds(100)) { wait.resolve(()) }
         // After a loss, the caller may have to stop the closure before the kill, which can be only 100 ms away.
-        let isLost = withHoldState(\.loss) != nil
-        let limit: Duration = isLost ? .milliseconds(10) : .milliseconds(100)
-        let timer = TimerThread.shared.schedule(at: .now + limit) { wait.resolve(()) }
+        let lossHandler = onLoss { _ in
+            TimerThread.shared.schedule(at: .now + .milliseconds(10)) { wait.resolve(()) }
+        }
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { wait.resolve(()) }
         await wait.value()
         enclosingLoss?.end()
+        removeLossHandler(lossHandler)
         TimerThread.shared.cancel(timer)
         // The end of a turn need not release the process's contender.
         if contender.isReleased { await contender.release() }
