@@ -14,7 +14,10 @@ import _ZooKeeperProcessControl
 @Suite(.startsIdleServers, .toleratesSchedulingDelay(upTo: .milliseconds(300))) struct WatchdogProcessTests {
     /// The worker's stop margin with a long session, in nanoseconds.
     private static let margin: Int64 = 1_000_000_000
-    private static let container = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
+    /// It needs its own `/proc`, because Dispatch crashes if it does not find its threads there.
+    private static let container = [
+        "unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc",
+    ]
 
     private struct Line {
         var word: Substring
