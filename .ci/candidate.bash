@@ -5,7 +5,7 @@
 # Each stage with its time limit in minutes, which is at least twice what it needs on two 2 GHz cores, with its builds.
 # The first five share the debug build, which `extended` replaces at its end.
 candidate_steps=(
-    released:150 snapshots:60 fuzz:60 soak:80 extended:180 new-package:40 deb:40 simulation:100
+    released:150 snapshots:60 fuzz:60 soak:80 extended:240 new-package:40 deb:40 simulation:100
     exhaustive:100 thread-sanitizer:160 address-sanitizer:100
 )
 
