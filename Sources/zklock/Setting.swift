@@ -39,7 +39,7 @@ struct Setting {
     /// - Throws: `ValidationError` if the value is empty, or has PEM text or further lines, which a later message would reveal.
     func fileName() throws -> String {
         guard !bytes.isEmpty else { throw ValidationError("\(source) is empty: specify a file") }
-        guard !text.contains("-----BEGIN") else {
+        guard !text.containsPEMText else {
             throw ValidationError("\(source) contains PEM text: save it in a file, and specify the file's path")
         }
         if let problem = text.lineEndProblem { throw ValidationError("\(source) \(problem)") }
@@ -55,6 +55,6 @@ struct Setting {
     /// Returns the error for the current `errno`.
     func unreadableFile() -> ValidationError {
         let reason = String(cString: strerror(errno))
-        return ValidationError("\(source): cannot read \(text): \(reason)")
+        return ValidationError("\(source): cannot read \(text.fileNameForDisplay): \(reason)")
     }
 }

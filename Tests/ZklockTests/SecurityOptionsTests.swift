@@ -81,6 +81,10 @@ import ZooKeeper
             (["--tls-key", first], [:], "--tls-key needs a client certificate"),
             ([], ["ZKLOCK_TLS_KEY_PASSWORD": "secret"], "ZKLOCK_TLS_KEY_PASSWORD needs a client certificate"),
             (["--tls-cert", first], ["ZKLOCK_TLS_KEY": "-----BEGIN PRIVATE KEY-----\nsecret"], "PEM text"),
+            (
+                ["--tls-cert", first], ["ZKLOCK_TLS_KEY": "M" + String(repeating: "secret", count: 20)],
+                "resembles a key"
+            ),
             (["--tls-cert", first, "--tls-key-password-file", "/dev/null"], [:], "/dev/null has no password"),
             ([], ["ZKLOCK_TLS_CA_PASSWORD": "secret"], "needs an authority file"),
             (["--kerberos-service", "zk", "--kerberos-server-principal", "zk/all"], [:], "not both"),

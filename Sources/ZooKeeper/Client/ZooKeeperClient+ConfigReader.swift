@@ -118,10 +118,11 @@ extension ZooKeeperClient.Configuration {
 
     private static func tlsSettings(_ config: ConfigReader) throws -> TLS? {
         try rejectValue(forGroup: "tls", insteadOf: "tls.enabled", config)
-        let authority = try nonEmptyString("tls.ca", config)
+        // The file names count as secrets, so that an access reporter does not log a key that was given in place of one.
+        let authority = try nonEmptyString("tls.ca", config, isSecret: true)
         let authorityPassword = try nonEmptyString("tls.caPassword", config, isSecret: true)
-        let certificate = try nonEmptyString("tls.cert", config)
-        let key = try nonEmptyString("tls.key", config)
+        let certificate = try nonEmptyString("tls.cert", config, isSecret: true)
+        let key = try nonEmptyString("tls.key", config, isSecret: true)
         let password = try nonEmptyString("tls.keyPassword", config, isSecret: true)
         let verifiesHostName = try boolean("tls.verify.hostname", config)
         let hasDetails =
@@ -133,8 +134,7 @@ extension ZooKeeperClient.Configuration {
         if certificate == nil, key != nil || password != nil {
             throw invalidSetting("tls.key or tls.keyPassword is set without a certificate: set tls.cert too")
         }
-        // Errors and descriptions quote file names, so they would reveal a key that was given in place of one.
-        guard ![authority, certificate, key].contains(where: { $0?.contains("-----BEGIN") == true }) else {
+        guard ![authority, certificate, key].contains(where: { $0?.containsPEMText == true }) else {
             throw invalidSetting("tls.ca, tls.cert or tls.key contains PEM text: set it to the path of a file")
         }
         var tls = TLS(

@@ -22,7 +22,7 @@ struct CertificateFile: Equatable, Sendable {
         self.path = path
         self.role = role
         func unreadable(_ reason: String) -> ConnectionFailure {
-            .tls("cannot load the \(role) \(path) (\(reason)): check its path and permissions")
+            .tls("cannot load the \(role) \(path.fileNameForDisplay) (\(reason)): check its path and permissions")
         }
         let file = open(path, O_RDONLY | O_CLOEXEC)
         guard file >= 0 else { throw unreadable(String(cString: strerror(errno))) }

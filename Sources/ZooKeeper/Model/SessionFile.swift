@@ -29,6 +29,9 @@ public struct SessionFile: Hashable, Sendable {
         if path.isEmpty || path.utf8.contains(0) {
             return invalid("the session file's path must not be empty or contain a null character")
         }
+        if path.containsPEMText {
+            return invalid("the session file's path contains PEM text: set it to the path of a file")
+        }
         return Self.closeDelays.contains(closeDelay)
             ? nil : invalid("the session file's closeDelay must be between zero and 10 minutes, but is \(closeDelay)")
     }

@@ -52,6 +52,9 @@ public struct TLS: Hashable, Sendable {
                 $0.utf8.contains(0)
             }) {
                 "the TLS file names and passwords must not contain a NUL character"
+            } else if [authorityFile, certificateFile, keyFile].contains(where: \.containsPEMText) {
+                "the TLS authority, certificate or key file contains PEM text instead of a path: save that text in a "
+                    + "file, and set the file's path"
             } else if certificateFile.isEmpty, !keyFile.isEmpty || !keyPassword.isEmpty {
                 "a TLS key is configured without a certificate: set the certificate file too"
             } else if authorityFile.isEmpty, !authorityPassword.isEmpty {
@@ -70,7 +73,7 @@ extension TLS: CustomStringConvertible, CustomReflectable {
     /// The file paths, without the passwords.
     public var description: String {
         let files = [authorityFile.isEmpty ? "the system's trust store" : authorityFile, certificateFile, keyFile]
-        return "TLS with \(files.filter { !$0.isEmpty }.joined(separator: ", "))"
+        return "TLS with \(files.filter { !$0.isEmpty }.map(\.fileNameForDisplay).joined(separator: ", "))"
     }
 
     /// A mirror with no children, so that `dump` does not reveal the password.

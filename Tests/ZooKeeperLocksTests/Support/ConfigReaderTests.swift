@@ -1,5 +1,6 @@
 #if ConfigurationSupport
 import Configuration
+import TestSupport
 import Testing
 import ZooKeeper
 
@@ -175,6 +176,21 @@ import ZooKeeper
                 == SessionFile(path: "/run/s", closeDelay: .seconds(2)))
         #expect(throws: ZooKeeperError.self) { try read(["SESSION_CLOSE_DELAY": "2s"]) }
         #expect(throws: ZooKeeperError.self) { try read(["SESSION_FILE": ""]) }
+    }
+
+    @Test(arguments: ["TLS_CA", "TLS_CERT", "TLS_KEY"]) func pemTextIsHiddenFromTheAccessReporter(variable: String) {
+        struct Reporter: AccessReporter {
+            let events = Recorder<String>()
+            func report(_ event: AccessEvent) { events.append("\(event.result)") }
+        }
+        let reporter = Reporter()
+        let variables = ["TLS_CERT": "cert"].merging([variable: "-----BEGIN PRIVATE KEY-----EXAMPLEKEY"]) { $1 }
+        let config = ConfigReader(
+            provider: EnvironmentVariablesProvider(environmentVariables: variables), accessReporter: reporter)
+        #expect(throws: ZooKeeperError.self) {
+            try ZooKeeperClient.Configuration(servers: "zk1", config: config, defaultBehaviorVersion: .v4)
+        }
+        #expect(!reporter.events.all.isEmpty && !reporter.events.all.contains { $0.contains("EXAMPLEKEY") })
     }
 }
 #endif
