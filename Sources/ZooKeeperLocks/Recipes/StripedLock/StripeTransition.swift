@@ -14,12 +14,9 @@ final class StripeTransition: Sendable {
 
     var current: StripeLayout { stored.withLock { $0 } }
 
-    /// Records the layout that was found at the path during an attempt with the layout `tried`.
-    ///
-    /// - Returns: Whether to retry with the layout `found`.
-    func update(_ found: StripeLayout?, after tried: StripeLayout) -> Bool {
-        guard let found, found != tried, layouts.contains(found) else { return false }
-        stored.withLock { $0 = found }
-        return true
-    }
+    /// Returns whether `layout` is the previous layout or the new one.
+    func accepts(_ layout: StripeLayout) -> Bool { layouts.contains(layout) }
+
+    /// Records the layout that a call has found at the path, so that later calls try it first.
+    func record(_ layout: StripeLayout) { stored.withLock { $0 = layout } }
 }

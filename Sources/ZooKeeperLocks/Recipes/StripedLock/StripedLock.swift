@@ -78,8 +78,19 @@ public struct StripedLock: Sendable {
         _ = try lock([layout.path(ofStripe: stripes - 1, at: path)], layout)
     }
 
-    /// The layout used to lock keys, which is the last known layout of the path.
+    /// The last known layout of the path. Any task can overwrite it, so it says nothing about an earlier grant.
     private var current: StripeLayout { transition?.current ?? layout }
+
+    /// Returns the layout that a call from the current task tries first. The layout cannot change while a stripe is
+    /// held, so that of an enclosing body takes precedence.
+    private func expectedLayout() -> StripeLayout {
+        guard let transition else { return layout }
+        guard let held = HeldKeys.enclosing(at: path, on: client).last?.layout, transition.accepts(held) else {
+            return current
+        }
+        transition.record(held)
+        return held
+    }
 
     /// Returns the index of the stripe that `key` belongs to. Keys are compared by their UTF-8 bytes, so different
     /// Unicode representations of the same text are different keys.
@@ -121,14 +132,17 @@ public struct StripedLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        try await acquire(keys, CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
+        let plan = CallPlan(timeout, on: client)
+        return try await acquire(keys, expectedLayout(), plan, onPosition: onPosition, file: file, line: line).lease
     }
 
+    /// Acquires the stripes with the `expected` layout, or with the other one of a rolling update if the path stores that.
     private func acquire(
-        _ keys: [String], _ plan: CallPlan, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
-    ) async throws(LockError) -> Lease {
+        _ keys: [String], _ expected: StripeLayout, _ plan: CallPlan,
+        onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
+    ) async throws(LockError) -> (lease: Lease, layout: StripeLayout) {
+        var layout = expected
         while true {
-            let layout = current
             let lock: MultiLock
             do throws(ZooKeeperError) {
                 lock = try self.lock(keys.map { layout.path(ofStripe: layout.stripe(of: $0), at: path) }, layout)
@@ -136,13 +150,16 @@ public struct StripedLock: Sendable {
                 throw .session(error)
             }
             do throws(LockError) {
-                return try await lock.queue.acquire(
+                let lease = try await lock.queue.acquire(
                     lock.queues, following: plan, onPosition: onPosition, file: file, line: line)
+                return (lease, layout)
             } catch {
                 guard let transition, case .stripesDisagree(_, _, let found) = error else { throw error }
-                guard transition.update(found, after: layout) else {
+                guard let found, found != layout, transition.accepts(found) else {
                     throw .stripesDisagree(path, expected: self.layout, found: found)
                 }
+                transition.record(found)
+                layout = found
             }
         }
     }
@@ -266,17 +283,16 @@ public struct StripedLock: Sendable {
         _ keys: [String], timeout: Duration?, _ plan: CallPlan, file: String, line: Int
     ) async throws(LockError) -> HeldKeys {
         let enclosing = HeldKeys.enclosing(at: path, on: client)
-        // The layout cannot change while a stripe is held.
-        if let held = enclosing.last { _ = transition?.update(held.layout, after: current) }
+        let expected = expectedLayout()
         // Joining needs no round trip, so even a very short timeout applies.
         if timeout.map({ $0 > .zero }) ?? true, let outer = HeldKeys.joinable(for: keys, among: enclosing),
-            outer.layout == current,
+            outer.layout == expected,
             let joined = try await outer.join(keys, CallPlan(within: timeout), file: file, line: line)
         {
             return joined
         }
-        let lease = try await acquire(keys, plan, onPosition: nil, file: file, line: line)
-        return HeldKeys(keys, at: path, layout: current, lease: lease)
+        let grant = try await acquire(keys, expected, plan, onPosition: nil, file: file, line: line)
+        return HeldKeys(keys, at: path, layout: grant.layout, lease: grant.lease)
     }
 }
 

@@ -1,8 +1,9 @@
 import TestSupport
 import Testing
 import ZooKeeper
-import ZooKeeperLocks
 import ZooKeeperTestKit
+
+@testable import ZooKeeperLocks
 
 /// Tests a body that requests another key on a stripe that it already holds.
 @Suite(.lightweight) struct NestedKeyTests {
@@ -98,6 +99,54 @@ import ZooKeeperTestKit
                 }
             }
             guard case .lost(_, .sessionExpired, _)? = error else { throw error ?? CancellationError() }
+        }
+    }
+
+    /// A path with four stripes, and a lock that also accepts six.
+    private struct Transition {
+        let lock: StripedLock
+        /// A key in stripe 0 of both layouts.
+        let outer: String
+        /// A key in stripe 0 only with six stripes.
+        let inner: String
+
+        init(_ client: ZooKeeperClient) throws {
+            lock = try client.stripedLock("/orders", stripes: 6, replacing: 4)
+            let keys = (0..<1000).map { "key-\($0)" }.filter { StripeLayout(count: 6).stripe(of: $0) == 0 }
+            outer = try #require(keys.first { StripeLayout(count: 4).stripe(of: $0) == 0 })
+            inner = try #require(keys.first { StripeLayout(count: 4).stripe(of: $0) != 0 })
+        }
+
+        /// Does what another task does if its response dates from when the path had six stripes.
+        func recordStaleLayout() { lock.transition?.record(StripeLayout(count: 6)) }
+    }
+
+    @Test func nestedCallLocksItsKeyAlthoughAnotherTaskRecordedAStaleLayout() async throws {
+        try await MemoryEnsemble().with { client in
+            let orders = try Transition(client)
+            let earlier = try await orders.lock.acquire([orders.outer])
+            let call = Task {
+                try await orders.lock.withLock(orders.outer) { _ in
+                    try await orders.lock.withLock(orders.inner) { $0.node.parent }
+                }
+            }
+            try await waitForChildren(of: orders.lock.path(of: orders.outer), client, count: 2)
+            let stripe = orders.lock.path(of: orders.inner)
+            orders.recordStaleLayout()
+            await earlier.release()
+            #expect(try await call.value == stripe)
+        }
+    }
+
+    @Test func nestedAcquireReportsNoDeadlockAlthoughAnotherTaskRecordedAStaleLayout() async throws {
+        try await MemoryEnsemble().with { client in
+            let orders = try Transition(client)
+            try await orders.lock.withLock(orders.outer) { outer in
+                orders.recordStaleLayout()
+                let inner = try await orders.lock.acquire([orders.inner])
+                #expect(inner.node.parent != outer.node.parent)
+                await inner.release()
+            }
         }
     }
 }
