@@ -1,5 +1,6 @@
 import TestSupport
 import Testing
+import ZooKeeperTestKit
 
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
@@ -98,6 +99,42 @@ import Testing
                 interceptor.resume()
                 await second.release()
             }
+        }
+    }
+
+    /// A late copy of the transaction could otherwise keep the next holder from storing its result.
+    @Test func runOnceIsHandedOverOnlyAfterTheDeleteIfItsWriteHasAnUnknownOutcome() async throws {
+        struct Failure: Error {}
+        try await InterceptedEnsemble().with(MemoryEnsemble.testConfiguration.with(behavior: .v2)) {
+            client, interceptor in
+            var options = RunOnce.Options()
+            options.failure = .share
+            let once = try client.runOnce("/result", options: options)
+            let (granted, mayFail) = (Promise<Lease>(), Promise<Void>())
+            let first = Task {
+                try await once.value { lease in
+                    granted.resolve(lease)
+                    await mayFail.value()
+                    throw Failure()
+                }
+            }
+            let node = await granted.value().node
+            let second = Task { try await once.value { _ in [try await client.exists(node) == nil ? 0 : 1] } }
+            try await waitForChildren(of: NodePath("/result/lock"), client, count: 2)
+            for _ in 0..<3 { _ = try await client.exists(stock) }
+
+            let rejections = Counter()
+            interceptor.setRule { request in
+                if request.deletes(node) { return rejections.add() <= 4 ? .reject(.throttled) : .forward }
+                guard request.changesZnodes, request.operations.first == .check(node, version: nil) else {
+                    return .forward
+                }
+                first.cancel()
+                return .lose
+            }
+            mayFail.resolve(())
+            #expect(try await second.value == [0])
+            _ = await first.result
         }
     }
 }

@@ -104,8 +104,9 @@ struct PathReplacement: Sendable {
         }
         var transaction = Transaction()
         // If our lease has been lost, the transaction must fail, because other contenders may hold the lock by now.
-        for node in lease.contender.nodes { transaction.check(node) }
-        if let pathLease { transaction.check(pathLease.node) }
+        // The guard also rules out a local handoff, whose waiter this transaction may have deleted.
+        transaction = lease.guard(transaction)
+        if let pathLease { transaction = pathLease.guard(transaction) }
         let names = try await client.children(path)
         let stripes = names.filter { StripeLayout.isStripe($0) }
         // A recursive change may have mistaken this path for a parent of semaphores.

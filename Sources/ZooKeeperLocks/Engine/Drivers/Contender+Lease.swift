@@ -95,12 +95,15 @@ extension Contender: LeaseHolder {
     /// Returns the paths that a guarded transaction must check. They do not exist while another contender holds the
     /// lock.
     func guardedNodes() -> [NodePath] {
-        let isHandedOff = state.withLock { state in
-            if state.releaseMode == .undecided { state.releaseMode = .guarded }
-            return state.releaseMode == .handedOff
-        }
+        preventLocalHandoff()
+        let isHandedOff = state.withLock { $0.releaseMode == .handedOff }
         // The znodes may still exist, but an ephemeral znode never has a child.
         return isHandedOff ? nodes.map { $0.appending(unchecked: "released") } : nodes
+    }
+
+    /// Makes a successor in the same session wait for the deletion of the znodes, unless its handoff has already begun.
+    func preventLocalHandoff() {
+        state.withLock { if $0.releaseMode == .undecided { $0.releaseMode = .guarded } }
     }
 
     /// Returns whether a successor in the same session may be granted the lock before the znodes are deleted.

@@ -64,6 +64,8 @@ extension RunOnce {
                     }
                     return found.record?.run == run
                 default:
+                    // After a handoff, a late copy could keep the next holder from storing its result.
+                    if error.outcomeIsUnknown { lease.contender.preventLocalHandoff() }
                     // Count only requests that were sent, because an unsent request cannot have caused the loss.
                     if error.code == .connectionLost, error.outcomeIsUnknown, record.count > safeRecordLength {
                         losses += 1
