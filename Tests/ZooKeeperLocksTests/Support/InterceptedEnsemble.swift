@@ -88,6 +88,11 @@ struct InterceptedEnsemble {
         func close() { inner.close() }
     }
 
+    /// One direction of a client's connection.
+    enum Direction: CaseIterable {
+        case requests, responsesAndEvents
+    }
+
     private let runtime: MemoryRuntime
 
     /// - Parameter tick: The tick time in milliseconds.
@@ -112,6 +117,21 @@ struct InterceptedEnsemble {
         guard let session = client.currentSession else { return }
         _ = await runtime.value { $0.disconnect(session) && $0.reconnect(session) }
     }
+
+    /// Withholds the messages that the client's current connection carries in one direction. If a rule calls this method,
+    /// that includes the rule's request or its response.
+    func stall(_ direction: Direction, of client: ZooKeeperClient) {
+        runtime.schedule { state in
+            guard let connection = client.currentSession.flatMap(state.connection) else { return }
+            state.stalledLinks.insert(direction == .requests ? .toMember(connection) : .toClient(connection))
+        }
+    }
+
+    /// Delivers the withheld messages in order.
+    func endStalls() async { await runtime.value { $0.stalledLinks = [] } }
+
+    /// Waits until the servers have handled everything that was sent so far, and the sessions have been notified.
+    func flush() async { await runtime.value { _ in } }
 
     func with(
         _ configuration: ZooKeeperClient.Configuration = MemoryEnsemble.testConfiguration,

@@ -7,6 +7,8 @@ struct MemoryState {
     /// The `owner` clientNumbers of the clients that a test has disconnected. None of their sessions may connect.
     private var disconnectedOwners: Set<Int> = []
     private var clientNumbers: [ConnectionID: Int] = [:]
+    /// The links whose messages a test is withholding.
+    var stalledLinks: Set<Link> = []
     private var notifications: [(Session, MemoryClient.SessionNotification)] = []
     private let startTime: Int64
 
@@ -104,9 +106,9 @@ struct MemoryState {
 
     // MARK: Messages
 
-    /// Delivers messages until none remain in flight.
+    /// Delivers messages until none remain in flight, except on stalled links.
     mutating func deliverAll() {
-        while let link = model.deliverable.first {
+        while let link = model.deliverable.first(where: { !stalledLinks.contains($0) }) {
             guard let packet = model.deliver(link), case .toClient(let connection) = link,
                 let number = clientNumbers[connection], let session = clients[number]?.session
             else { continue }
@@ -134,6 +136,10 @@ struct MemoryState {
     /// Returns the number of the client that owns the session.
     private func number(of session: Session) -> Int? {
         clients.first { $0.value.session === session && !$0.value.hasEnded }?.key
+    }
+
+    func connection(of session: Session) -> ConnectionID? {
+        number(of: session).flatMap { clients[$0]?.connection }
     }
 
     mutating func expire(_ session: Session) -> Bool {

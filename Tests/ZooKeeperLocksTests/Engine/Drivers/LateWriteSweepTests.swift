@@ -100,7 +100,7 @@ import _ZooKeeperMutex
                     interceptor.resume()
                     deliver()
                     if state.withLock({ $0.lost != nil }) { await reconnected.value() }
-                    try await waitUntil { try await !hasEphemeralNode(under: .root, client) }
+                    try await waitUntil { try await client.ephemeralNodes(under: .root).isEmpty }
                 }
                 result = state.withLock { $0 }
             } catch {
@@ -108,14 +108,5 @@ import _ZooKeeperMutex
             }
         }
         return result
-    }
-
-    private func hasEphemeralNode(under path: NodePath, _ client: ZooKeeperClient) async throws -> Bool {
-        if let stat = try await client.exists(path), stat.ephemeralOwner == client.sessionID { return true }
-        for name in (try? await client.children(path)) ?? []
-        where name != "zookeeper" {
-            if try await hasEphemeralNode(under: path.appending(name), client) { return true }
-        }
-        return false
     }
 }

@@ -1,0 +1,63 @@
+import TestSupport
+import ZooKeeper
+import ZooKeeperTestKit
+
+@testable import ZooKeeperLocks
+
+/// What a step of a ``SweptCall`` uses: its client and timeout, and bodies that the ``HolderLedger`` checks.
+struct Participant: Sendable {
+    enum Role { case earlierHolder, caller, localWaiter, remoteWaiter }
+
+    let role: Role
+    let client: ZooKeeperClient
+    let timeout: Duration?
+    let ledger: HolderLedger
+    let isQuiet: Promise<Void>
+
+    /// A body that holds `resources` until the test ends it.
+    func hold(_ lease: Lease, _ resources: Set<String> = ["r"], as access: HolderLedger.Access = .exclusive)
+        async throws
+    {
+        try await ledger.run(
+            .init(role: role, resources: resources, access: access, token: lease.fencingToken) { lease.isHeld })
+    }
+
+    func holdPermit(_ lease: Lease) async throws {
+        try await hold(lease, as: .permit(of: lease.contender.lockQueue.policy.permits ?? 0))
+    }
+
+    func hold(_ batch: ClaimedBatch) async throws {
+        guard let token = batch.items.map(\.fencingToken).max() else { return }
+        let items = Set(batch.items.map(\.id))
+        try await ledger.run(.init(role: role, resources: items, access: .exclusive, token: token) { batch.isHeld })
+    }
+
+    /// A body whose work counts towards ``SweptCall/maximumCompletions``.
+    func work(_ lease: Lease) async throws {
+        try await hold(lease)
+        ledger.recordCompletion()
+    }
+
+    /// Returns the job at `/r`. Its clock never advances, so exactly one period is due.
+    func job() throws -> ScheduledJob {
+        let options = ScheduledJob.Options(
+            retryDelay: .zero, makesUpMissedPeriod: true, clock: ManualJobClock(now: january(5, 3)))
+        return try client.schedule("/r", on: JobFixture.nightly, options: options)
+    }
+
+    /// Runs an instance of the job until nothing is left to do.
+    ///
+    /// - Parameter untilCompleted: Whether some instance must also have completed the period by then.
+    func runJob(untilCompleted: Bool = true) async throws {
+        let job = try job()
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { try await job.run { _, lease in try await work(lease) } }
+            group.addTask {
+                if untilCompleted { _ = await ledger.firstCompletion.valueUnlessCancelled() }
+                _ = await isQuiet.valueUnlessCancelled()
+            }
+            try await group.next()
+            group.cancelAll()
+        }
+    }
+}

@@ -1,0 +1,246 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperTestKit
+
+@testable import ZooKeeperLocks
+
+/// A call that ``InterruptionSweepTests`` interrupts. Add every call with several steps to ``all``.
+struct SweptCall: Sendable {
+    typealias Step = @Sendable (Participant) async throws -> Void
+
+    let name: String
+    let call: Step
+    /// What the waiters do. It must succeed whatever happens to the call.
+    let rival: Step
+    /// What the client that is ahead of the call does, if that differs from ``rival``.
+    let earlierHolder: Step?
+    let prepare: Step
+    let maximumCompletions: Int
+    let checkOutcome: @Sendable (Result<Void, any Error>, ZooKeeperClient) async throws -> Void
+
+    /// - Parameter rival: If `nil`, the waiters make the same call.
+    init(
+        _ name: String, rival: Step? = nil, earlierHolder: Step? = nil, prepare: @escaping Step = { _ in },
+        maximumCompletions: Int = 1,
+        checkOutcome: @escaping @Sendable (Result<Void, any Error>, ZooKeeperClient) async throws -> Void = { _, _ in },
+        call: @escaping Step
+    ) {
+        self.name = name
+        self.call = call
+        self.rival = rival ?? call
+        self.earlierHolder = earlierHolder
+        self.prepare = prepare
+        self.maximumCompletions = maximumCompletions
+        self.checkOutcome = checkOutcome
+    }
+
+    static let all = locks + changesOfStripes + changesOfPermits + results + jobs
+}
+
+// MARK: Locks
+
+extension SweptCall {
+    private static let lock: Step = { p in
+        try await p.client.lock("/r").withLock(timeout: p.timeout) { try await p.hold($0) }
+    }
+    private static let read: Step = { p in
+        try await p.client.readWriteLock("/r").readLock.withLock(timeout: p.timeout) { try await p.hold($0, as: .read) }
+    }
+    private static let write: Step = { p in
+        try await p.client.readWriteLock("/r").writeLock.withLock(timeout: p.timeout) { try await p.hold($0) }
+    }
+    private static let downgrade: Step = { p in
+        try await p.client.readWriteLock("/r").writeLock.withLock(timeout: p.timeout) { lease in
+            try await p.hold(lease)
+            try await lease.downgrade()
+            try await p.hold(lease, as: .read)
+        }
+    }
+
+    private static let locks: [SweptCall] = [
+        SweptCall("lock", call: lock),
+        SweptCall("turn") { p in
+            let lock = try p.client.lock("/r", options: .init(fairness: .perProcess(maxConsecutive: 2)))
+            try await lock.withLock(timeout: p.timeout) { try await p.hold($0) }
+        },
+        SweptCall("downgrade before readers", rival: read, call: downgrade),
+        SweptCall("downgrade before writers", rival: write, call: downgrade),
+        SweptCall("permit") { p in
+            try await p.client.semaphore("/r", permits: 2).withPermits(timeout: p.timeout) {
+                try await p.holdPermit($0)
+            }
+        },
+        SweptCall("multi-lock") { p in
+            try await p.client.multiLock(["/a", "/r"]).withLocks(timeout: p.timeout) {
+                try await p.hold($0, ["a", "r"])
+            }
+        },
+        SweptCall("multi-lock before locks", rival: lock) { p in
+            try await p.client.multiLock(["/a", "/r"]).withLocks(timeout: p.timeout) {
+                try await p.hold($0, ["a", "r"])
+            }
+        },
+        SweptCall("key") { p in
+            try await p.client.keyedLock("/r").withLock("a", timeout: p.timeout) { try await p.hold($0) }
+        },
+        SweptCall("key array") { p in
+            try await p.client.keyedLock("/r").withLocks(["a", "b"], timeout: p.timeout) {
+                try await p.hold($0, ["a", "b"])
+            }
+        },
+        SweptCall("stripes") { p in
+            let lock = try p.client.stripedLock("/r", stripes: 4)
+            try await lock.withLocks(["a", "b"], timeout: p.timeout) { try await p.hold($0, ["a", "b"]) }
+        },
+        SweptCall("election") { p in
+            var options = LeaderElection.Options()
+            // The confirmation of a lease takes 1/12 of the session timeout.
+            options.waitsForConfirmedLease = false
+            try await p.client.election("/r", options: options).withLeadership(timeout: p.timeout) {
+                try await p.hold($0)
+            }
+        },
+        SweptCall("revocation", rival: lock) { p in _ = try await p.client.lock("/r").revoke(reason: "sweep") },
+        SweptCall("batch") { p in
+            // Without a timeout, a claim ends at the request timeout.
+            let timeout = p.timeout ?? .seconds(600)
+            try await p.client.batchClaim("/r").withBatch(of: ["a", "b", "c"], upTo: 2, timeout: timeout) {
+                try await p.hold($0)
+            }
+        },
+    ]
+}
+
+// MARK: Resizing
+
+extension SweptCall {
+    private static let key: Step = { p in
+        try await p.client.stripedLock("/r", stripes: 3, replacing: 2).withLock("a") { try await p.hold($0, ["a"]) }
+    }
+
+    static let changesOfStripes: [SweptCall] = [("keys", key), ("locks on the path", lock)].map { waiters, rival in
+        SweptCall(
+            "change of stripes before \(waiters)", rival: rival, earlierHolder: key,
+            prepare: { try await $0.client.changeStripes(of: "/r", to: 2) },
+            checkOutcome: { result, client in
+                try checkResize(result, isChanged: StripeLayout(try await client.get("/r").data)?.count == 3)
+            },
+            call: { try await $0.client.changeStripes(of: "/r", to: 3, timeout: $0.timeout) })
+    }
+
+    private static let changesOfPermits: [SweptCall] = [(1, 2), (2, 1)].map { old, new in
+        SweptCall(
+            "change from \(old) to \(new) permits",
+            rival: { p in
+                try await p.client.semaphore("/r", permits: new, replacing: old).withPermits {
+                    try await p.holdPermit($0)
+                }
+            },
+            prepare: { try await $0.client.changePermits(of: "/r", to: old) },
+            checkOutcome: { result, client in
+                try checkResize(result, isChanged: ParentData(try await client.get("/r").data).permits == new)
+            },
+            call: { try await $0.client.changePermits(of: "/r", to: new, timeout: $0.timeout) })
+    }
+
+    private struct MisreportedResize: Error {
+        let result: Result<Void, any Error>
+    }
+
+    /// Throws unless the call has reported whether it changed the path, or that the outcome is unknown.
+    private static func checkResize(_ result: Result<Void, any Error>, isChanged: Bool) throws {
+        switch result {
+        case .success where isChanged: return
+        case .failure where !isChanged: return
+        case .failure(LockError.session(let cause)) where cause.outcomeIsUnknown: return
+        default: throw MisreportedResize(result: result)
+        }
+    }
+}
+
+// MARK: Results
+
+extension SweptCall {
+    private static func compute(fingerprint: String? = nil) -> Step {
+        { p in
+            var options = RunOnce.Options()
+            options.fingerprint = fingerprint
+            _ = try await p.client.runOnce("/r/result", options: options).value(timeout: p.timeout) { lease in
+                try await p.work(lease)
+                return [1]
+            }
+        }
+    }
+
+    private static let lockResult: Step = { p in
+        try await p.client.lock("/r/result/lock").withLock { try await p.hold($0) }
+    }
+
+    private static let storeResult: Step = { p in _ = try await p.client.runOnce("/r/result").value { _ in [0] } }
+
+    private static let results: [SweptCall] = [
+        SweptCall("result", call: compute()),
+        SweptCall("result behind a lock", earlierHolder: lockResult, call: compute()),
+        SweptCall("result with a fingerprint", earlierHolder: lockResult, call: compute(fingerprint: "request")),
+        SweptCall("invalidation of a computation", rival: compute(), maximumCompletions: 2) {
+            try await $0.client.runOnce("/r/result").invalidate()
+        },
+        SweptCall("invalidation of a result", rival: compute(), prepare: storeResult) {
+            try await $0.client.runOnce("/r/result").invalidate()
+        },
+        SweptCall("removal of a result", rival: compute(), prepare: storeResult) {
+            _ = try await $0.client.removeRunOnceResults(under: "/r", olderThan: .zero)
+        },
+    ]
+}
+
+// MARK: Jobs
+
+extension SweptCall {
+    private static let instance: Step = { try await $0.runJob() }
+    /// An instance of a job that may be paused, stopped or removed.
+    private static let controlledInstance: Step = { try await $0.runJob(untilCompleted: false) }
+
+    /// Stores the job without running its period.
+    private static let storeJob: Step = { p in
+        let clock = ManualJobClock(now: january(5, 1))
+        let job = try p.client.schedule("/r", on: JobFixture.nightly, options: .init(clock: clock))
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { try await job.run { _, _ in } }
+            try await waitUntil { try await job.control.status() != nil }
+            group.cancelAll()
+        }
+    }
+
+    private static func control(
+        _ name: String, maximumCompletions: Int = 1,
+        _ call: @escaping @Sendable (JobControl, Duration) async throws -> Void
+    ) -> SweptCall {
+        SweptCall(name, rival: controlledInstance, prepare: storeJob, maximumCompletions: maximumCompletions) { p in
+            try await call(p.job().control, p.timeout ?? .seconds(600))
+        }
+    }
+
+    private static let jobs: [SweptCall] = [
+        SweptCall("job", earlierHolder: lock, call: instance),
+        control("pause and resumption") { control, _ in
+            try await control.pause(reason: "sweep")
+            try await control.resume()
+        },
+        control("request for a run", maximumCompletions: 2) { control, _ in try await control.requestRun() },
+        control("withdrawn request", maximumCompletions: 2) { control, _ in
+            try await control.requestRun()
+            try await control.withdrawRequest()
+        },
+        control("stop of a run") { control, timeout in _ = try await control.stop(reason: "sweep", timeout: timeout) },
+        control("removal of a job", maximumCompletions: 2) { control, _ in
+            do throws(ZooKeeperError) {
+                try await control.remove()
+            } catch {
+                // A job that is running stays.
+                guard error.code == .notEmpty else { throw error }
+            }
+        },
+    ]
+}
