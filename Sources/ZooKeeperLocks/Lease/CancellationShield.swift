@@ -24,13 +24,15 @@ final class CancellationShield: Sendable {
         guard mayBegin else { throw CancellationError() }
 
         // The work may use a resource that an enclosing lock protects.
-        let body = RunningBody.enclosing.last?.body
-        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.stopping { body?.cancel() }
+        let bodies = RunningBody.enclosing
+        let body = bodies.last?.body
+        let enclosingLoss = EnclosingLoss(in: bodies, under: [], ignoring: lease)?.stopping { body?.cancel() }
         defer { enclosingLoss?.end() }
 
-        // A body that has only started the calling task shows that it depends on the work by cancelling that task.
-        let distantLoss = EnclosingLoss(in: RunningBody.enclosing, ignoring: lease, includingStarters: true)?.stopping {
-            [self] in
+        // A body that has only started the calling task shows that it depends on the work by cancelling that task. The
+        // same applies to a watchdog's closure, which a loss does not cancel.
+        let distantLoss = EnclosingLoss(in: bodies, under: Watchdog.enclosing, ignoring: lease, includingStarters: true)
+        distantLoss?.stopping { [self] in
             let previous = stage.withLock { exchange(&$0, with: .enclosingLockLost) }
             if previous == .cancelled { body?.cancel() }
         }

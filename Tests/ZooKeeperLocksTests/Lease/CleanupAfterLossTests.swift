@@ -1,17 +1,67 @@
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperTestKit
 import _ZooKeeperMutex
 
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 
 /// Once a body has lost its lease, the library's own waits neither delay the body nor get it reported in the log.
 @Suite(.lightweight) struct CleanupAfterLossTests {
+    enum Enclosure: CaseIterable {
+        case body, batch
+        /// The closure of a watchdog, under a lease from `acquire`.
+        case watchdog
+        /// A task that such a closure starts and awaits.
+        case taskOfWatchdog
+
+        #if os(Linux)
+        static let watchdogs: [Enclosure] = [.watchdog, .taskOfWatchdog]
+        #else
+        static let watchdogs: [Enclosure] = []
+        #endif
+
+        /// Starts `nested`, and returns its task and a closure that makes the enclosure lose its lease.
+        func start(
+            on client: ZooKeeperClient, of ensemble: MemoryEnsemble,
+            _ nested: @escaping @Sendable () async throws -> Void
+        ) async throws -> (task: Task<Void, any Error>, lose: () async throws -> Void) {
+            let expire: () async throws -> Void = { try await ensemble.expireSession(of: client) }
+            switch self {
+            case .body:
+                return (Task { try await client.lock("/outer").withLock { _ in try await nested() } }, expire)
+            case .batch:
+                let rows = try client.batchClaim("/outer")
+                return (Task { try await rows.withBatch(of: ["1"], upTo: 1) { _ in try await nested() } }, expire)
+            case .watchdog, .taskOfWatchdog:
+                let lease = try await client.lock("/outer").acquire()
+                let task = Task {
+                    _ = try? await lease.withWatchdog { try await self == .watchdog ? nested() : inOwnTask(nested) }
+                    try lease.checkHeld()
+                }
+                // With this loss, the kill is minutes away.
+                let lose: () async throws -> Void = {
+                    lease.holder.endEarly(.heldTooLong)
+                    task.cancel()
+                }
+                return (task, lose)
+            }
+        }
+
+        private func inOwnTask(_ work: @escaping @Sendable () async throws -> Void) async throws {
+            let task = Task { try await work() }
+            try await withTaskCancellationHandler {
+                try await task.value
+            } onCancel: {
+                task.cancel()
+            }
+        }
+    }
+
     /// Runs `nested` in a body, on a second ensemble. That ensemble stops responding once `isReady` returns, and the
     /// body then loses its lease. Expects the body to end without the wait for a cleanup, and the cleanup to follow.
     private func expectPromptEnd(
-        leaving path: NodePath, contenders: Int = 0, isBatch: Bool = false,
+        leaving path: NodePath, contenders: Int = 0, in enclosure: Enclosure = .body,
         _ nested: @escaping @Sendable (ZooKeeperClient) async throws -> Void,
         prepare: (ZooKeeperClient) async throws -> Void = { _ in },
         isReady: (ZooKeeperClient) async throws -> Void, whilePaused: () async throws -> Void = {},
@@ -21,15 +71,12 @@ import _ZooKeeperMutex
         let outer = try await first.connect(MemoryEnsemble.testConfiguration)
         let inner = try await second.connect(.quiet("memory:2181", sessionTimeout: .seconds(100)))
         try await prepare(inner)
-        let holder = Task {
-            guard isBatch else { return try await outer.lock("/outer").withLock { _ in try await nested(inner) } }
-            try await outer.batchClaim("/outer").withBatch(of: ["1"], upTo: 1) { _ in try await nested(inner) }
-        }
+        let (holder, lose) = try await enclosure.start(on: outer, of: first) { try await nested(inner) }
         try await isReady(inner)
         try await second.whilePaused {
             let start = ContinuousClock.now
             try await whilePaused()
-            try await first.expireSession(of: outer)
+            try await lose()
             await #expect(throws: LockError.self) { try await holder.value }
             #expect(.now - start < Contender.cleanupTimeout * 0.9, .timing)
         }
@@ -39,11 +86,13 @@ import _ZooKeeperMutex
         await inner.close()
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: HoldingRecipe.allCases, [false, true])
-    func nestedWaitLeavesItsQueueInTheBackground(_ recipe: HoldingRecipe, isBatch: Bool) async throws {
+    @Test(
+        .toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: HoldingRecipe.allCases,
+        [.body, .batch] + Enclosure.watchdogs)
+    func nestedWaitLeavesItsQueueInTheBackground(_ recipe: HoldingRecipe, in enclosure: Enclosure) async throws {
         var blocker: Lease?
         let path = try recipe.queue()
-        try await expectPromptEnd(leaving: path, contenders: 1, isBatch: isBatch) { client in
+        try await expectPromptEnd(leaving: path, contenders: 1, in: enclosure) { client in
             try await recipe.run(on: client) { _ in }
         } prepare: { client in
             blocker =
@@ -60,8 +109,43 @@ import _ZooKeeperMutex
 
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: HoldingRecipe.allCases, [false, true])
     func nestedHolderReleasesInTheBackground(_ recipe: HoldingRecipe, endsBeforeLoss: Bool) async throws {
+        try await expectBackgroundRelease(of: recipe, in: .body, endsBeforeLoss: endsBeforeLoss)
+    }
+
+    #if os(Linux)
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: HoldingRecipe.allCases, Enclosure.watchdogs)
+    func holderInsideAWatchdogReleasesInTheBackground(_ recipe: HoldingRecipe, in enclosure: Enclosure) async throws {
+        try await expectBackgroundRelease(of: recipe, in: enclosure, endsBeforeLoss: true)
+    }
+
+    /// The inner body has ended, so the end of its watchdog's closure starts the release.
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)))
+    func innerWatchdogReleasesInTheBackground() async throws {
+        let (hasBodyEnded, mayEnd) = (Promise<Void>(), Promise<Void>())
+        try await expectPromptEnd(leaving: NodePath("/inner"), in: .watchdog) { client in
+            let (granted, hasBegun) = (Promise<Lease>(), Promise<Void>())
+            Task.detached {
+                defer { hasBodyEnded.resolve(()) }
+                try? await client.lock("/inner").withLock { lease in
+                    granted.resolve(lease)
+                    await hasBegun.value()
+                }
+            }
+            try await granted.value().withWatchdog {
+                hasBegun.resolve(())
+                _ = await mayEnd.valueUnlessCancelled()
+            }
+        } isReady: { _ in
+            await hasBodyEnded.value()
+        }
+    }
+    #endif
+
+    private func expectBackgroundRelease(of recipe: HoldingRecipe, in enclosure: Enclosure, endsBeforeLoss: Bool)
+        async throws
+    {
         let (began, mayEnd, ended) = (Promise<Lease>(), Promise<Void>(), Promise<Void>())
-        try await expectPromptEnd(leaving: recipe.queue()) { client in
+        try await expectPromptEnd(leaving: recipe.queue(), in: enclosure) { client in
             try await recipe.run(on: client) { lease in
                 began.resolve(lease)
                 _ = await mayEnd.valueUnlessCancelled()
@@ -76,10 +160,10 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [false, true])
-    func nestedBatchIsReleasedInTheBackground(isClaiming: Bool) async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [false, true], [.body] + Enclosure.watchdogs)
+    func nestedBatchIsReleasedInTheBackground(isClaiming: Bool, in enclosure: Enclosure) async throws {
         let (began, mayClaim) = (Promise<Void>(), Promise<Void>())
-        try await expectPromptEnd(leaving: ItemName.Form.plain.claims(NodePath("/rows"))) { client in
+        try await expectPromptEnd(leaving: ItemName.Form.plain.claims(NodePath("/rows")), in: enclosure) { client in
             try await client.batchClaim("/rows").withBatch(of: ["1"], upTo: 1) { _ in
                 began.resolve(())
                 _ = await mayClaim.valueUnlessCancelled()
@@ -113,6 +197,75 @@ import _ZooKeeperMutex
             let run = try await client.lastRun(ofJobAt: path)
             #expect(run?.outcome == .succeeded)
         }
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [false, true], [.body] + Enclosure.watchdogs)
+    func requestForARunIsWithdrawnInTheBackground(isStoredBeforeLoss: Bool, in enclosure: Enclosure) async throws {
+        let job = JobFixture(at: january(5, 1))
+        try await job.run(until: job.clock.now)
+        let (outerEnsemble, control) = (MemoryEnsemble(), try await job.ensemble.connect().jobControl(job.path))
+        let outer = try await outerEnsemble.connect()
+        let session = try #require(control.client.currentSession)
+        let node = try job.path.appending("schedule-control")
+        let version = try await control.client.get(node).stat.version
+        let mayRequest = Promise<Void>()
+        let (caller, lose) = try await enclosure.start(on: outer, of: outerEnsemble) {
+            await mayRequest.value()
+            _ = try await control.run(startTimeout: .seconds(600))
+        }
+        if isStoredBeforeLoss {
+            mayRequest.resolve(())
+            try await waitUntil { try await control.status()?.request != nil }
+        }
+        let hasEnded = Promise<Void>()
+        try await job.ensemble.whilePaused {
+            if mayRequest.resolve(()) { try await waitUntil { session.core.withLock { $0.requests.count > 0 } } }
+            try await lose()
+            Task {
+                _ = await caller.result
+                hasEnded.resolve(())
+            }
+            try await waitUntil(within: .seconds(30)) { hasEnded.current != nil }
+        }
+        try await waitUntil {
+            // One write stores the request, and one withdraws it.
+            try await control.client.get(node).stat.version == version + 2
+        }
+        #expect(try await control.status()?.request == nil)
+        await outer.close()
+        await control.client.close()
+    }
+
+    /// After a conflict, `pause` holds the job's lock until it has written the pause.
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [.body] + Enclosure.watchdogs)
+    func pauseLeavesTheJobsQueueInTheBackground(in enclosure: Enclosure) async throws {
+        let outerEnsemble = MemoryEnsemble()
+        let outer = try await outerEnsemble.connect()
+        try await InterceptedEnsemble().with { client, interceptor in
+            let clock = ManualJobClock(now: january(5, 1))
+            let job = try client.schedule("/job", on: JobFixture.nightly, options: .init(clock: clock))
+            let instance = Task { try await job.run { _, _ in } }
+            try await clock.advance(to: clock.now)
+            instance.cancel()
+            try await instance.value
+
+            let writes = Counter()
+            interceptor.setRule { request in
+                guard request.changesZnodes else { return .forward }
+                return writes.add() == 1 ? .reject(.badVersion) : .pause
+            }
+            let (caller, lose) = try await enclosure.start(on: outer, of: outerEnsemble) {
+                try await job.control.pause(reason: "maintenance")
+            }
+            try await waitUntil { interceptor.held.contains { $0.entryCount > 0 } }
+            let start = ContinuousClock.now
+            try await lose()
+            _ = await caller.result
+            #expect(.now - start < Contender.cleanupTimeout * 0.9, .timing)
+            interceptor.resume()
+            try await waitUntil { try await client.ephemeralNodes(under: .root).isEmpty }
+        }
+        await outer.close()
     }
 
     @Test func leaseThatWasReleasedAfterItsExpiryIsNotExtendedWithItsSession() async throws {

@@ -42,6 +42,41 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func closureCanAddTasksToAnEnclosingGroup() async throws {
+        try await withClient { client in
+            let sum = try await client.lock("/resource").withLock { lease in
+                try await withThrowingTaskGroup(of: Int.self) { group in
+                    try lease.withWatchdog { group.addTask { try await client.lock("/a").withLock { _ in 1 } } }
+                    try await lease.withWatchdog {
+                        await Task.yield()
+                        group.addTask { try await client.lock("/b").withLock { _ in 2 } }
+                    }
+                    return try await group.reduce(0, +)
+                }
+            }
+            #expect(sum == 3)
+        }
+    }
+
+    /// A suspension before or after the closure would let a busy executor delay the end of the watchdog.
+    @Test func closureThatDoesNotSuspendDoesNotLeaveItsActor() async throws {
+        actor Worker {
+            private var hasInterleaved = false
+
+            func isInterrupted(under lease: Lease) async throws -> Bool {
+                Task { hasInterleaved = true }
+                try await lease.withWatchdog { () async in assertIsolated() }
+                return hasInterleaved
+            }
+        }
+        try await withClient { client in
+            try await client.lock("/resource").withLock { lease in
+                let isInterrupted = try await Worker().isInterrupted(under: lease)
+                #expect(!isInterrupted)
+            }
+        }
+    }
+
     /// Starts a task, and returns it once its watchdog's closure is running.
     private func startClosure(under lease: Lease, _ work: @escaping @Sendable () async -> Void) async
         -> Task<Void, any Error>

@@ -91,7 +91,7 @@ extension JobControl {
                     continue
                 }
                 if error.code == .cancelled {
-                    _ = await Task.detached { [number] in try await withdraw(number, for: scheduled) }.result
+                    _ = await EnclosingLoss.waitForCleanup { [number] in try? await withdraw(number, for: scheduled) }
                 }
                 throw error
             }
@@ -105,32 +105,47 @@ extension JobControl {
         async throws(ZooKeeperError) -> Int64
     {
         guard !Task.isCancelled else { throw error(.cancelled, "run", "") }
-        // A caller that is cancelled must know whether there is a request to withdraw, so finish the write.
-        let submission = Task.detached { () async -> Result<Int64, ZooKeeperError> in
-            var number = number
-            do throws(ZooKeeperError) {
-                try await change("run") { control, state throws(ZooKeeperError) in
-                    // A run that has started since the first read serves this caller too.
-                    if let number, state.hasTaken(number, for: scheduled) { return }
-                    let own = control.takenRequests + 1
-                    number = own
-                    var request =
-                        control.request
-                        ?? JobRequest(number: own, owner: owner, scheduled: scheduled, isDetached: false)
-                    guard request.scheduled == scheduled else {
-                        throw error(
-                            .nodeExists, "run",
-                            "\(request.owner) has requested a run for another period; wait for it, or withdraw it")
-                    }
-                    request.isDetached = request.isDetached || isDetached
-                    control.request = request
-                }
-            } catch {
-                return .failure(error)
+        let submission = Promise<Result<Int64, ZooKeeperError>>()
+        Task.detached {
+            let result = await Result { () async throws(ZooKeeperError) in
+                try await storeRequest(scheduled, owner: owner, isDetached: isDetached, number: number)
             }
-            return .success(number ?? 0)
+            submission.resolve(result)
         }
-        return try await submission.value.get()
+        if let result = await submission.valueUnlessCancelled() { return try result.get() }
+
+        // A caller that is cancelled must know whether there is a request to withdraw, so finish the write.
+        if let result = await EnclosingLoss.waitForCleanup({ await submission.value() }) { return try result.get() }
+
+        // An enclosing lock is lost, so the caller cannot wait any longer.
+        if !isDetached {
+            Task.detached { _ = try? await withdraw(submission.value().get(), for: scheduled) }
+        }
+        var failure = error(.cancelled, "run", "")
+        failure.outcomeIsUnknown = true
+        throw failure
+    }
+
+    private func storeRequest(_ scheduled: Int64?, owner: Owner, isDetached: Bool, number: Int64?)
+        async throws(ZooKeeperError) -> Int64
+    {
+        var number = number
+        try await change("run") { control, state throws(ZooKeeperError) in
+            // A run that has started since the first read serves this caller too.
+            if let number, state.hasTaken(number, for: scheduled) { return }
+            let own = control.takenRequests + 1
+            number = own
+            var request =
+                control.request ?? JobRequest(number: own, owner: owner, scheduled: scheduled, isDetached: false)
+            guard request.scheduled == scheduled else {
+                throw error(
+                    .nodeExists, "run",
+                    "\(request.owner) has requested a run for another period; wait for it, or withdraw it")
+            }
+            request.isDetached = request.isDetached || isDetached
+            control.request = request
+        }
+        return number ?? 0
     }
 
     /// Withdraws a request unless another caller relies on it, and returns `false` if an instance has started it.

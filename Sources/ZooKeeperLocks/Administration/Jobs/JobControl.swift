@@ -56,8 +56,10 @@ public struct JobControl: Sendable {
         } catch {
             failure = error
         }
-        blocker?.cancel()
-        _ = await blocker?.result
+        if let blocker {
+            blocker.cancel()
+            _ = await EnclosingLoss.waitForCleanup { await blocker.result }
+        }
         if let failure { throw failure }
     }
 

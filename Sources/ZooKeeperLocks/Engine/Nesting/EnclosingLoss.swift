@@ -1,10 +1,10 @@
 import ZooKeeper
 import _ZooKeeperMutex
 
-/// Reports when a body that awaits the current task loses its lease or batch.
+/// Reports when a body that awaits the current task, or a watchdog's closure around it, loses its lease or batch.
 ///
-/// Such a body has only the stop margin in which to end. A call inside it therefore does not wait for the server to
-/// confirm a cleanup, which continues in the background.
+/// Such a body or closure has only the stop margin in which to end. A call inside it therefore does not wait for the
+/// server to confirm a cleanup, which continues in the background.
 final class EnclosingLoss: Sendable {
     private struct State {
         /// Cleared at the end, so that a lease does not retain those that enclosed its wait.
@@ -16,26 +16,42 @@ final class EnclosingLoss: Sendable {
 
     private let state: Locked<State>
 
-    /// Returns `nil` if no body awaits the current task.
+    /// Returns `nil` if no body awaits the current task, and none of the watchdogs is running.
     ///
     /// - Parameter ignored: A lease whose loss is not reported.
     /// - Parameter includingStarters: Whether to include bodies that started the task, but may not await it.
-    convenience init?(in bodies: [RunningBody.Enclosing], ignoring ignored: Lease?, includingStarters: Bool = false) {
-        let resources = bodies.compactMap { enclosing -> (any HeldResource)? in
+    convenience init?(
+        in bodies: [RunningBody.Enclosing], under watchdogs: [Watchdog], ignoring ignored: Lease?,
+        includingStarters: Bool = false
+    ) {
+        var resources = bodies.compactMap { enclosing -> (any HeldResource)? in
             guard enclosing.awaitsCurrentTask || includingStarters else { return nil }
             guard let lease = enclosing.body.lease else { return enclosing.body.holder as? any HeldResource }
             return lease === ignored ? nil : lease.holder
         }
+        for lease in watchdogs.compactMap(\.lease) where lease !== ignored { resources.append(lease.holder) }
         if resources.isEmpty { return nil }
         self.init(resources)
     }
 
     private init(_ resources: [any HeldResource]) { state = Locked(State(resources: resources)) }
 
-    /// Returns the object for a call from the current task. It allocates nothing for a call outside a body.
-    @inline(never) static func ofCurrentTask(ignoring ignored: Lease? = nil) -> EnclosingLoss? {
-        let bodies = RunningBody.enclosing
-        return bodies.isEmpty ? nil : EnclosingLoss(in: bodies, ignoring: ignored)
+    /// Returns the object for a call from the current task. It allocates nothing outside a body or a watchdog's closure.
+    @inline(never) static func ofCurrentTask(
+        in bodies: [RunningBody.Enclosing] = RunningBody.enclosing, ignoring ignored: Lease? = nil
+    ) -> EnclosingLoss? {
+        let watchdogs = Watchdog.enclosing
+        if bodies.isEmpty, watchdogs.isEmpty { return nil }
+        return EnclosingLoss(in: bodies, under: watchdogs, ignoring: ignored)
+    }
+
+    /// Runs `cleanup` to its end in another task, and returns its result, or `nil` as soon as there is an enclosing loss.
+    static func waitForCleanup<Value: Sendable>(_ cleanup: @escaping @Sendable () async -> Value) async -> Value? {
+        let outcome = Promise<Value?>()
+        Task.detached { outcome.resolve(await cleanup()) }
+        let loss = ofCurrentTask()?.observe { outcome.resolve(nil) }
+        defer { loss?.end() }
+        return await outcome.value()
     }
 
     /// Calls `stopWaiting` on each loss, and immediately after an earlier one. ``end()`` must be called afterwards.
@@ -50,6 +66,7 @@ final class EnclosingLoss: Sendable {
     }
 
     /// Like ``observe(_:)``, for a closure that cancels a body; see ``LossHandler/stop``.
+    @discardableResult
     func stopping(_ stop: @escaping @Sendable () -> Void) -> EnclosingLoss { add(LossHandler(stop: { _ in stop() })) }
 
     private func add(_ handler: LossHandler) -> EnclosingLoss {

@@ -29,7 +29,7 @@ struct WaitPlan: Sendable {
     private var obstacle: Obstacle?
     /// Set if the caller holds other locks while it waits.
     private(set) var nested: NestedWait?
-    /// Set if a body awaits the call.
+    /// Set if a body awaits the call, or a watchdog's closure encloses it.
     private var enclosingLoss: EnclosingLoss?
     /// Set if the call's exemption from a shutdown can expire.
     private var exemptionExpiry: ExemptionExpiry?
@@ -57,6 +57,7 @@ struct WaitPlan: Sendable {
         self.timeout = timeout
         collector = call.collector
         let bodies = RunningBody.enclosing
+        enclosingLoss = EnclosingLoss.ofCurrentTask(in: bodies)
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet || ServiceShutdown.hasBegun else {
             caller = .init()
             isForHolder = false
@@ -70,7 +71,6 @@ struct WaitPlan: Sendable {
             lockQueue.configuration.bodyEndsAtShutdown
             ? .none : ShutdownExemption(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
         isForHolder = exemption.fromClient
-        enclosingLoss = EnclosingLoss(in: bodies, ignoring: nil)
         guard timeout != .zero else {
             endsWithService = false
             return

@@ -20,7 +20,7 @@ extension Lease {
     public func withWatchdog<R>(_ body: () throws -> R) throws -> R {
         let watchdog = try Watchdog(self)
         defer { watchdog.stop() }
-        return try body()
+        return try watchdog.enclose(body)
     }
 
     /// Runs the async closure `body`, and **kills the process** if `body` is still running when the lock can pass to
@@ -32,7 +32,7 @@ extension Lease {
     public func withWatchdog<R>(_ body: () async throws -> R) async throws -> R {
         let watchdog = try Watchdog(self)
         do {
-            let result = try await body()
+            let result = try await watchdog.enclose(body)
             await stop(watchdog)
             return result
         } catch {
