@@ -3,7 +3,8 @@ public import ZooKeeper
 /// Revoking and breaking locks.
 ///
 /// Both methods take an entry from ``ZooKeeper/ZooKeeperClient/queue(of:)`` and work with every recipe. They can affect
-/// only that contender, because znode names are never reused and the token is also checked.
+/// only that contender, because no other one can have its znode's name. A waiter that rejoins a recreated path can get
+/// the same name again with a new token, and then counts as having left if its token can be read.
 extension ZooKeeperClient {
     /// Asks a contender to release its lock, by adding a ``RevocationRequest`` to the record in its znode.
     ///
@@ -71,7 +72,7 @@ extension ZooKeeperClient {
                 version = stat.version
             } catch  where error.code == .notAuthorized {
                 // Newer servers hide the `Stat` of an unreadable znode. The name alone identifies the contender,
-                // because names are never reused.
+                // although it may have rejoined a recreated path since it had the entry's token.
                 version = nil
             }
             do throws(ZooKeeperError) {
