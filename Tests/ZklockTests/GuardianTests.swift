@@ -72,6 +72,12 @@ import Testing
         #expect(ProcessTree.Entry(stat: "12 (a) S") == nil)
     }
 
+    @Test(arguments: [("Z", 1, true), ("Z", 2, false), ("X", 0, true), ("S", 1, false)])
+    func processIsAZombieOnlyWhenAllThreadsHaveExited(state: String, threads: Int, isZombie: Bool) {
+        let line = "12 (a) \(state) 7 3 9 0 -1 4227148 90 0 0 0 5 6 0 0 20 0 \(threads) 0 5120 0 0"
+        #expect(ProcessTree.Entry(stat: line)?.isZombie == isZombie)
+    }
+
     @Test func descendantsAreFoundInAnyProcessGroup() throws {
         func entry(_ pid: Int32, _ parent: Int32, _ state: Character = "S") throws -> ProcessTree.Entry {
             try #require(ProcessTree.Entry(stat: "\(pid) (x) \(state) \(parent) \(pid)"))

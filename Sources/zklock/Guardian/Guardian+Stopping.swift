@@ -8,7 +8,8 @@ struct StopPlan: Hashable, Sendable {
     /// How long before the lease expires all processes must have exited.
     var margin: Int64 = 0
     private(set) var killDue: Int64?
-    var isKilling = false
+    /// When to stop retrying processes that cannot be killed. This is `nil` until the first kill.
+    var killEnd: Int64?
 
     init() {}
 
@@ -27,7 +28,7 @@ struct StopPlan: Hashable, Sendable {
     var nextDue: Int64? {
         guard let killDue else { return deadline == .max ? nil : stopDue }
         // Repeat the kill every 10 ms to catch processes that were forked during the previous round.
-        return isKilling ? BootTime.now + 10_000_000 : killDue
+        return killEnd == nil ? killDue : BootTime.now + 10_000_000
     }
 
     mutating func begin(at now: Int64) {
@@ -37,9 +38,6 @@ struct StopPlan: Hashable, Sendable {
 }
 
 extension Guardian {
-    /// How long to keep retrying processes that cannot be killed, in nanoseconds.
-    private static var killTimeout: Int64 { 3_000_000_000 }
-
     mutating func stopWhenDue() {
         guard child != nil else { return }
         let now = BootTime.now
@@ -47,12 +45,12 @@ extension Guardian {
         guard let killDue = stop.killDue else { return }
         finishIfAllExited()
         guard child != nil, now >= killDue else { return }
-        if !stop.isKilling {
-            stop.isKilling = true
-            notify(.killing)
-        }
-        killAll()
-        if now >= killDue + Self.killTimeout { finishWithSurvivors() }
+        if stop.killEnd == nil { notify(.killing) }
+        // Count from the first kill, which is late if the guardian was suspended.
+        let end = stop.killEnd ?? now + Descendants.killTimeout
+        stop.killEnd = end
+        killAll(until: end)
+        if now >= end { finishWithSurvivors() }
     }
 
     mutating func beginStop(overdue: Bool) {
@@ -66,39 +64,28 @@ extension Guardian {
     mutating func stopAll() {
         guard let child else { return }
         stop.begin(at: BootTime.now)
-
-        // While the command runs, signal its process group as a whole, as a terminal would.
-        let isCommandRunning = status == nil
-        if isCommandRunning {
-            kill(-child, stopSignal)
-            // A suspended process cannot handle the signal until it is resumed.
-            kill(-child, SIGCONT)
-        }
-        for entry in ProcessTree.current().descendants(of: getpid()) {
-            let wasSignalledWithGroup = isCommandRunning && entry.group == child
-            if wasSignalledWithGroup { continue }
-            kill(entry.pid, stopSignal)
-            kill(entry.pid, SIGCONT)
-        }
+        // A suspended process cannot handle the signal until it is resumed.
+        Descendants.send(stopSignal, SIGCONT, includingGroup: child)
     }
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.
     mutating func killAllAndExit() -> Never {
         guard child != nil else { crashRelease.exit() }
-        let end = BootTime.now + Self.killTimeout
+        let end = BootTime.now + Descendants.killTimeout
         while BootTime.now < end {
-            killAll()
+            killAll(until: end)
             reapAll()
             if waitpid(-1, nil, WNOHANG) < 0, errno == ECHILD { break }
             usleep(2000)
         }
-        finish(status ?? 0, left: 0)
+        finishWithSurvivors()
         crashRelease.exit()
     }
 
-    private func killAll() {
-        if let child, status == nil { kill(-child, SIGKILL) }
-        ProcessTree.signalDescendants(SIGKILL)
+    private func killAll(until end: Int64) {
+        guard let child else { return }
+        if status == nil || RunningChildren.exist(inGroup: child) { kill(-child, SIGKILL) }
+        Descendants.kill(startedSince: child, until: end)
     }
 
     private mutating func reapAll() {
@@ -118,9 +105,7 @@ extension Guardian {
     /// descendants if it has no children.
     mutating func hasDescendants() -> Bool {
         // The signal monitor is also a child. Stop it once it is the only one left.
-        if let witness = signalMonitor?.pid, status != nil,
-            ProcessTree.current().descendants(of: getpid()).allSatisfy({ $0.pid == witness })
-        {
+        if let witness = signalMonitor?.pid, status != nil, Descendants.visible.allSatisfy({ $0.pid == witness }) {
             takeTerminalBack()
         }
         var information = siginfo_t()
@@ -128,6 +113,6 @@ extension Guardian {
     }
 
     private mutating func finishWithSurvivors() {
-        finish(status ?? 0, left: ProcessTree.current().descendants(of: getpid()).count)
+        finish(status ?? 0, left: Descendants.count)
     }
 }

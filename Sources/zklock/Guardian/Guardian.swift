@@ -135,8 +135,8 @@ struct Guardian {
                 signals.append(number)
             } else if let child, status == nil {
                 kill(-child, number)
-            } else if child != nil, isWaitingForDescendants, number != SIGTSTP {
-                ProcessTree.signalDescendants(number)
+            } else if let child, isWaitingForDescendants, number != SIGTSTP {
+                Descendants.send(number, includingGroup: child)
                 // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants
                 // to stop them too.
                 guard number == SIGINT, !stop.hasBegun else { return }

@@ -101,9 +101,12 @@ final class GuardianLink: Sendable {
         send(.session(""))
         socket.finish()
         // A suspended guardian would not notice the closed socket, so kill it after a timeout.
-        TimerThread.shared.schedule(at: .now + Self.exitTimeout) { [pid, exited] in
-            if exited.current == nil { kill(pid, SIGKILL) }
-        }
+        TimerThread.shared.schedule(at: .now + Self.exitTimeout) { [self] in killGuardian() }
+    }
+
+    /// Kills the guardian unless it has exited. This process then inherits its children.
+    func killGuardian() {
+        if exited.current == nil { kill(pid, SIGKILL) }
     }
 
     /// Waits for the guardian to exit. Also reaps any inherited processes that have exited, so that they are not passed

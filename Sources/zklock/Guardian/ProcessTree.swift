@@ -1,12 +1,12 @@
 import Glibc
 
-/// The processes on this machine, read from `/proc` and indexed by parent.
+/// The processes that `/proc` shows, indexed by parent.
 struct ProcessTree {
     struct Entry: Hashable {
         var pid: pid_t
         var parent: pid_t
         var group: pid_t
-        /// Whether the process has exited but has not been reaped yet.
+        /// Whether all threads of the process have exited, but it has not been reaped yet.
         var isZombie: Bool
 
         /// Parses a `/proc/<pid>/stat` line such as `12 (name) S 1 12 …`. The name may contain any character, including
@@ -15,12 +15,15 @@ struct ProcessTree {
             guard let open = line.firstIndex(of: "("), let end = line.lastIndex(of: ")"),
                 let pid = pid_t(line[..<open].trimmingSuffix(" "))
             else { return nil }
-            let fields = line[line.index(after: end)...].split(separator: " ", maxSplits: 3)
+            let fields = line[line.index(after: end)...].split(separator: " ", maxSplits: 18)
             guard fields.count >= 3, let parent = pid_t(fields[1]), let group = pid_t(fields[2]) else { return nil }
             self.pid = pid
             self.parent = parent
             self.group = group
-            isZombie = fields[0] == "Z" || fields[0] == "X"
+            // The state is that of the main thread, which can call `pthread_exit` and leave the others running.
+            let hasMainThreadExited = fields[0] == "Z" || fields[0] == "X"
+            let threadCount = fields.dropFirst(17).first.flatMap { Int($0) } ?? 1
+            isZombie = hasMainThreadExited && threadCount <= 1
         }
     }
 
@@ -30,8 +33,14 @@ struct ProcessTree {
         children = Dictionary(grouping: entries, by: \.parent)
     }
 
+    /// Whether `/proc` is mounted for this process's PID namespace. The IDs of another one refer to other processes.
+    private static var isProcUsable: Bool {
+        var target = [CChar](repeating: 0, count: 16)
+        return readlink("/proc/self", &target, target.count - 1) > 0 && atoi(target) == getpid()
+    }
+
     static func current() -> ProcessTree {
-        guard let directory = opendir("/proc") else { return ProcessTree([]) }
+        guard isProcUsable, let directory = opendir("/proc") else { return ProcessTree([]) }
         defer { closedir(directory) }
         var entries: [Entry] = []
         var buffer = [UInt8](repeating: 0, count: 1024)
@@ -51,6 +60,18 @@ struct ProcessTree {
         return ProcessTree(entries)
     }
 
+    /// The children of this process's main thread, which include adopted orphans and those that `hidepid` hides. This is
+    /// `nil` if `/proc` is unusable, or if the kernel was built without `CONFIG_PROC_CHILDREN`.
+    static var ownChildren: [pid_t]? {
+        guard isProcUsable, let file = fopen("/proc/self/task/\(getpid())/children", "re") else { return nil }
+        defer { fclose(file) }
+        var line: UnsafeMutablePointer<CChar>? = nil
+        var capacity: Int = 0
+        defer { free(line) }
+        guard getline(&line, &capacity, file) > 0, let line else { return [] }
+        return String(cString: line).split(separator: " ").compactMap { pid_t($0) }
+    }
+
     /// Returns all live descendants of `root`, parents first.
     func descendants(of root: pid_t) -> [Entry] {
         var found: [Entry] = []
@@ -64,16 +85,6 @@ struct ProcessTree {
             pending += children[entry.pid] ?? []
         }
         return found
-    }
-
-    /// Sends `signal` to all descendants of this process except `spared`.
-    ///
-    /// - Returns: The number of processes signalled.
-    @discardableResult
-    static func signalDescendants(_ signal: Int32, sparing spared: pid_t? = nil) -> Int {
-        let descendants = current().descendants(of: getpid()).filter { $0.pid != spared }
-        for entry in descendants { kill(entry.pid, signal) }
-        return descendants.count
     }
 }
 

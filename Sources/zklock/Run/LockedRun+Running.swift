@@ -136,9 +136,7 @@ extension LockedRun {
             reporter.detail("the command has exited; waiting for the processes that it started")
         case .killing: reporter.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):
-            if left > 0 {
-                reporter.error("cannot kill \(left) of the command's processes; they may keep running without the lock")
-            }
+            if left > 0 { reporter.error(Self.text(forSurvivors: left)) }
             let status = WaitStatus(status)
             commandStatus = status
             reporter.detail("the command exited with status \(status.exitCode)")
@@ -154,8 +152,8 @@ extension LockedRun {
             rejoinElection()
         case nil:
             // The guardian died unexpectedly. In a normal shutdown it reports the command's exit first.
-            if lease != nil { await killOrphans() }
-            reporter.error("the guardian process was killed, so the command was killed too\(periodAdvice)")
+            let consequence = await killCommandWithoutGuardian()
+            reporter.error("the guardian process was killed, \(consequence)\(periodAdvice)")
             stopReason = "the guardian process was killed"
             return RunOutcome(loss == nil ? .failed : .lost)
         }
@@ -182,20 +180,32 @@ extension LockedRun {
         fallbackKillTimers += [
             TimerThread.leaseDeadlines.schedule(at: due) { [guardian, continuation] in
                 continuation.yield(.fallbackKill)
-                ProcessTree.signalDescendants(SIGKILL, sparing: guardian.pid)
+                Descendants.killVisible(sparing: guardian.pid)
                 kill(guardian.pid, SIGCONT)
             },
-            TimerThread.leaseDeadlines.schedule(at: due + Self.guardianKillDelay) {
-                ProcessTree.signalDescendants(SIGKILL)
+            TimerThread.leaseDeadlines.schedule(at: due + Self.guardianKillDelay) { [guardian] in
+                Descendants.killVisible(sparing: guardian.pid)
+                guardian.killGuardian()
             },
         ]
     }
 
     /// Kills the processes that zklock inherited, as a subreaper, when the guardian was killed.
-    private func killOrphans() async {
-        let end = ContinuousClock.now + .seconds(3)
-        while ProcessTree.signalDescendants(SIGKILL) > 0, ContinuousClock.now < end {
+    ///
+    /// - Returns: The end of a sentence that says what has happened to the command.
+    private func killCommandWithoutGuardian() async -> String {
+        guard lease != nil, !isBeginningAttempt else { return "so the command was not started" }
+        let end = BootTime.now + Descendants.killTimeout
+        while true {
+            Descendants.kill(startedSince: guardian.pid, until: end)
+            let left = Descendants.count
+            if left == 0 { return "so the command was killed too" }
+            if BootTime.now >= end { return "and zklock \(Self.text(forSurvivors: left))" }
             try? await Task.sleep(for: .milliseconds(5))
         }
+    }
+
+    private static func text(forSurvivors count: Int) -> String {
+        "cannot kill \(count) of the command's processes; they may keep running without the lock, so end them yourself"
     }
 }

@@ -200,7 +200,9 @@ enum StubbornCommand {
         guard let stat = try? String(contentsOfFile: "/proc/\(pid)/stat", encoding: .utf8),
             let end = stat.lastIndex(of: ")")
         else { return false }
-        return stat[end...].dropFirst(2).first != "Z"
+        // The state is that of the main thread, which can exit before the others.
+        let threads = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/\(pid)/task")) ?? []
+        return stat[end...].dropFirst(2).first != "Z" || threads.count > 1
     }
 
     /// Waits for all `processes` to exit and returns when the last one did. There is no notification for this, so it

@@ -175,6 +175,16 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func killingTheGuardianOfAWaiterReportsNoKilledCommand() async throws {
+        try await withZklock { zklock, client in
+            let holder = try await client.lock("/x").acquire()
+            let ended = try await zklock.run(
+                ["run", "-v", "/x", "--", "true"], onError: ["1 ahead": { kill(try Zklock.guardian(of: $0), SIGKILL) }])
+            #expect(ended.status == 125 && ended.error.contains("the command was not started"), "\(ended.error)")
+            await holder.release()
+        }
+    }
+
     @Test func commandIsKilledOnLossEvenIfTheGuardianIsStopped() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)

@@ -1,0 +1,55 @@
+import Glibc
+
+/// Signals and counts the running descendants of this process, which must be a subreaper.
+enum Descendants {
+    /// How long to keep retrying processes that cannot be killed, in nanoseconds.
+    static let killTimeout: Int64 = 3_000_000_000
+
+    /// The descendants that `/proc` shows, parents first.
+    static var visible: [ProcessTree.Entry] { ProcessTree.current().descendants(of: getpid()) }
+
+    /// The number of descendants. It is a lower bound if `/proc` hides some, but is 0 only if there are none.
+    static var count: Int { max(visible.count, RunningChildren.exist ? 1 : 0) }
+
+    /// Sends each of `signals` once to the members of `group`, and to the visible descendants outside it.
+    ///
+    /// - Parameter group: The command's process group, which is signalled as a whole, as a terminal would.
+    /// - Returns: Whether any process was signalled.
+    @discardableResult
+    static func send(_ signals: Int32..., includingGroup group: pid_t) -> Bool {
+        // The ID of an empty group can be reused, so signal the group only while a child is known to be in it.
+        let signalsGroup = RunningChildren.exist(inGroup: group)
+        var wasSent = signalsGroup && send(signals, to: -group)
+        for entry in visible {
+            if signalsGroup, entry.group == group { continue }
+            if send(signals, to: entry.pid) { wasSent = true }
+        }
+        return wasSent
+    }
+
+    private static func send(_ signals: [Int32], to target: pid_t) -> Bool {
+        signals.allSatisfy { Glibc.kill(target, $0) == 0 }
+    }
+
+    /// Sends SIGKILL to the visible descendants except `spared`, without waiting for anything.
+    static func killVisible(sparing spared: pid_t) {
+        for entry in visible where entry.pid != spared { Glibc.kill(entry.pid, SIGKILL) }
+    }
+
+    /// Sends SIGKILL to the visible descendants or, if there are none, to the hidden children. Repeat this
+    /// until no descendant remains.
+    ///
+    /// - Parameters:
+    ///   - first: The ID of a process that was started no later than the descendants.
+    ///   - end: The ``BootTime`` at which to stop searching, if `/proc` does not list the children.
+    static func kill(startedSince first: pid_t, until end: Int64) {
+        let entries = visible
+        for entry in entries { Glibc.kill(entry.pid, SIGKILL) }
+        guard entries.isEmpty else { return }
+        // The children of a hidden process become orphans when it exits, so a later call finds them.
+        guard let children = ProcessTree.ownChildren else {
+            return RunningChildren.kill(searchingFrom: first, until: end)
+        }
+        for child in children { Glibc.kill(child, SIGKILL) }
+    }
+}
