@@ -16,7 +16,7 @@ import Testing
 
     @Test(arguments: [
         GuardianReport.started(pid: 12), .notStarted, .failed(2), .suspended(20), .stopping(overdue: true),
-        .stopping(overdue: false), .resigning, .terminalSignal(2), .killing,
+        .stopping(overdue: false), .resigning, .terminalSignal(2), .killing, .backgroundWorkInterrupted(15),
         .ended(status: 256, stopped: true, left: 3),
     ])
     func reportsRoundTripThroughText(report: GuardianReport) {

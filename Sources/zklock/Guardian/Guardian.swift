@@ -43,6 +43,7 @@ struct Guardian {
     private var waitsForAll = false
     /// Whether the command has exited and the guardian is waiting for its remaining processes.
     private var isWaitingForDescendants = false
+    private var backgroundWork: BackgroundWork = BackgroundWork()
     /// Whether the lock was lost while the command ran.
     var isLost = false
     /// Whether the command was asked to step down as leader.
@@ -136,7 +137,8 @@ struct Guardian {
             } else if let child, status == nil {
                 kill(-child, number)
             } else if let child, isWaitingForDescendants, number != SIGTSTP {
-                Descendants.send(number, includingGroup: child)
+                let wasSent = Descendants.send(number, includingGroup: child)
+                if wasSent { backgroundWork.received(number, stopSignal: stopSignal) }
                 // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants
                 // to stop them too.
                 guard number == SIGINT, !stop.hasBegun else { return }
@@ -219,6 +221,7 @@ struct Guardian {
             let pid = waitpid(-1, &status, WNOHANG | WUNTRACED)
             guard pid > 0 else { return }
             if pid == signalMonitor?.pid, WaitStatus(status).suspendedBy == nil { signalMonitor = nil }
+            if WaitStatus(status).suspendedBy == nil { backgroundWork.processExited(WaitStatus(status)) }
             guard pid == child else { continue }
             if let signal = WaitStatus(status).suspendedBy { suspended(by: signal) } else { self.status = status }
         }
@@ -262,6 +265,7 @@ struct Guardian {
         takeTerminalBack()
         // A status above 128 is how shells report termination by a signal.
         if stop.hasBegun || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
+        if let signal = backgroundWork.interruption { notify(.backgroundWorkInterrupted(signal)) }
         notify(.ended(status: status, stopped: isLost, left: left, hadTerminal: endedWithTerminal))
         child = nil
         self.status = nil
@@ -271,6 +275,7 @@ struct Guardian {
         hadTerminal = false
         endedWithTerminal = false
         isWaitingForDescendants = false
+        backgroundWork = BackgroundWork()
     }
 
     mutating func takeTerminalBack() {

@@ -116,6 +116,8 @@ enum GuardianReport: Hashable, Sendable {
     case resigning
     /// The command has exited by itself, and the guardian is waiting for the processes that it started.
     case waitingForDescendants
+    /// This signal from zklock may have ended those processes before they had finished; see ``BackgroundWork``.
+    case backgroundWorkInterrupted(Int32)
     /// The remaining processes are being killed.
     case killing
     /// The command has exited. This is the last report for that command.
@@ -135,6 +137,7 @@ enum GuardianReport: Hashable, Sendable {
         case .stopping(let overdue): "stopping \(overdue)"
         case .resigning: "resigning"
         case .waitingForDescendants: "outlived"
+        case .backgroundWorkInterrupted(let signal): "interrupted \(signal)"
         case .killing: "killing"
         case .ended(let status, let stopped, let left, let hadTerminal):
             "ended \(status) \(stopped) \(left) \(hadTerminal)"
@@ -153,6 +156,7 @@ enum GuardianReport: Hashable, Sendable {
         case ("stopping", 2): self = .stopping(overdue: fields[1] == "true")
         case ("resigning", 1): self = .resigning
         case ("outlived", 1): self = .waitingForDescendants
+        case ("interrupted", 2): self = .backgroundWorkInterrupted(number ?? 0)
         case ("killing", 1): self = .killing
         case ("ended", 5):
             guard let number, let left = Int(fields[3]) else { return nil }

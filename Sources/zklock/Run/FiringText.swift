@@ -36,6 +36,15 @@ struct FiringText {
         "received \(Self.describe(signal: signal)) before the command started for the period of \(start); \(retryAdvice)"
     }
 
+    func line(forBackgroundInterruption signal: Int32) -> String {
+        "\(Self.failure(forBackgroundInterruption: signal)), so the period of \(start) has not succeeded; \(retryAdvice)"
+    }
+
+    /// The reason to store in the job's record.
+    static func failure(forBackgroundInterruption signal: Int32) -> String {
+        "the command's background processes were interrupted by \(describe(signal: signal))"
+    }
+
     /// Completes a message about a command that zklock has stopped or could not start.
     var adviceAfterStop: String { "; to repeat its period, add --period \(start)" }
 

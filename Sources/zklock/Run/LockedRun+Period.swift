@@ -52,12 +52,15 @@ extension LockedRun {
         if outcome.isSilent, firing.requester == nil { reporter.detail(line) } else { reporter.error(line) }
     }
 
-    /// Reports the two ways in which a period can fail without another message: a failed command, and a signal before it.
+    /// Reports the ways in which a period can fail without another message: a failed command, a signal before it, and a
+    /// signal to its background processes.
     func reportUnfinishedPeriod() {
         guard let text = plan.firing.map({ FiringText(firing: $0) }), stopReason == nil else { return }
-        if let commandStatus {
-            if commandStatus.exitCode != 0 { reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))") }
-        } else if let interruption {
+        if let commandStatus, commandStatus.exitCode != 0 {
+            reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))")
+        } else if let backgroundInterruption {
+            reporter.error("\(plan.path): \(text.line(forBackgroundInterruption: backgroundInterruption))")
+        } else if commandStatus == nil, let interruption {
             reporter.error("\(plan.path): \(text.line(forInterruption: interruption))")
         }
     }
@@ -85,12 +88,12 @@ extension LockedRun {
         var ending = ending
         if ending == .exit(0), !attempt.lease.isHeld {
             stopReason = "lost the lock before the completion could be recorded"
-            reportMissingCompletion("the lock was lost")
+            if backgroundInterruption == nil { reportMissingCompletion("the lock was lost") }
             ending = RunOutcome(.lost)
         }
         let failure: String? =
             switch ending {
-            case .exit(0): nil
+            case .exit(0): backgroundInterruption.map(FiringText.failure(forBackgroundInterruption:))
             case .exit(let status): stopReason ?? "exit status \(status)"
             case .interrupted: stopReason ?? "interrupted by SIGINT"
             }

@@ -134,6 +134,7 @@ extension LockedRun {
         case .terminalSignal(let signal): handleTerminalSignal(signal)
         case .waitingForDescendants:
             reporter.detail("the command has exited; waiting for the processes that it started")
+        case .backgroundWorkInterrupted(let signal): backgroundInterruption = signal
         case .killing: reporter.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):
             if left > 0 { reporter.error(Self.text(forSurvivors: left)) }

@@ -98,6 +98,8 @@ struct LockedRun {
     var stopReason: String?
     /// How the command has ended.
     var commandStatus: WaitStatus?
+    /// The signal with which zklock ended the processes that `--wait-for-all` waited for, after the command had exited.
+    var backgroundInterruption: Int32?
 
     /// Forks the guardian. Call this before any other thread is created.
     ///

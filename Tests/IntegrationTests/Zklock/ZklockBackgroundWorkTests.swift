@@ -1,0 +1,63 @@
+import Glibc
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperLocks
+
+/// Whether `--once-per` completes its period if a signal reaches the work that `--wait-for-all` waits for.
+@Suite(.startsServers) struct ZklockBackgroundWorkTests {
+    /// A period that starts at the Unix epoch and cannot end during a test.
+    private static let once: [String] = ["run", "--once-per", "36500d", "--wait-for-all"]
+
+    /// Runs a command that exits with 0 and leaves a worker behind, and then calls `interrupt`.
+    ///
+    /// - Parameter setup: Perl code with which the worker installs its signal handlers.
+    private func run(
+        _ zklock: Zklock, options: [String] = [], setup: String = "", interrupt: @escaping Zklock.Reaction
+    ) async throws -> Zklock.RunResult {
+        // The command exits only when the worker has closed its output, by which time the handlers are installed.
+        let command = ["sh", "-c", #"ready=$(perl -e "$0" &)"#, "\(setup); close STDOUT; sleep 1 for 1..600"]
+        return try await zklock.run(
+            Self.once + options + ["-v", "/x", "--"] + command, onError: ["waiting for the processes": interrupt])
+    }
+
+    private func expectRepeat(after ended: Zklock.RunResult, _ zklock: Zklock, _ client: ZooKeeperClient) async throws {
+        #expect(ended.status == 0 && ended.error.contains("has not succeeded"), "\(ended)")
+        #expect(try await client.lastRun(ofJobAt: "/x")?.failure?.contains("background processes") == true)
+        #expect(try await zklock.run(Self.once + ["/x", "--", "echo", "ran"]).output == "ran\n")
+    }
+
+    @Test(arguments: [(SIGTERM, ""), (SIGTERM, "$SIG{TERM} = sub { exit 0 }"), (SIGUSR1, "")])
+    func periodRunsAgainAfterASignalEndedItsWorker(signal: Int32, setup: String) async throws {
+        try await withZklock { zklock, client in
+            let ended = try await run(zklock, setup: setup) { kill($0, signal) }
+            try await expectRepeat(after: ended, zklock, client)
+        }
+    }
+
+    @Test(arguments: ["TERM", "USR2"]) func periodRunsAgainAfterARevocationEndedItsWorker(signal: String) async throws {
+        try await withZklock { zklock, client in
+            let ended = try await run(zklock, options: ["--signal", signal], setup: "$SIG{USR2} = sub { exit 0 }") {
+                _ in try await zklock.check("revoke /x")
+            }
+            try await expectRepeat(after: ended, zklock, client)
+        }
+    }
+
+    @Test func workerThatHandlesAnotherSignalAndSucceedsCompletesThePeriod() async throws {
+        try await withZklock { zklock, client in
+            let ended = try await run(zklock, setup: "$SIG{USR1} = sub { exit 0 }") { kill($0, SIGUSR1) }
+            #expect(ended.status == 0 && !ended.error.contains("has not succeeded"), "\(ended)")
+            #expect(try await client.lastRun(ofJobAt: "/x")?.outcome == .succeeded)
+        }
+    }
+
+    @Test func commandThatExitsWithZeroAfterASignalCompletesThePeriod() async throws {
+        try await withZklock { zklock, client in
+            let script = "trap 'exit 0' TERM; echo ready; while :; do sleep 0.05; done"
+            let ended = try await zklock.run(Self.once + ["/x", "--", "sh", "-c", script]) { kill($0, SIGTERM) }
+            #expect(ended.status == 0, "\(ended)")
+            #expect(try await client.lastRun(ofJobAt: "/x")?.outcome == .succeeded)
+        }
+    }
+}
