@@ -13,14 +13,18 @@ enum Descendants {
 
     /// Sends each of `signals` once to the members of `group`, and to the visible descendants outside it.
     ///
-    /// - Parameter group: The command's process group, which is signalled as a whole, as a terminal would.
+    /// - Parameters:
+    ///   - group: The command's process group, which is signalled as a whole, as a terminal would.
+    ///   - isCommandRunning: If so, its group does not wait for the search of `/proc`. Otherwise the search comes first,
+    ///     so that it does not find the processes that a signal handler starts for its cleanup.
     /// - Returns: Whether any process was signalled.
     @discardableResult
-    static func send(_ signals: Int32..., includingGroup group: pid_t) -> Bool {
+    static func send(_ signals: Int32..., includingGroup group: pid_t, isCommandRunning: Bool) -> Bool {
+        let earlier = isCommandRunning ? nil : visible
         // The ID of an empty group can be reused, so signal the group only while a child is known to be in it.
         let signalsGroup = RunningChildren.exist(inGroup: group)
         var wasSent = signalsGroup && send(signals, to: -group)
-        for entry in visible {
+        for entry in earlier ?? visible {
             if signalsGroup, entry.group == group { continue }
             if send(signals, to: entry.pid) { wasSent = true }
         }

@@ -65,7 +65,7 @@ extension Guardian {
         guard let child else { return }
         stop.begin(at: BootTime.now)
         // A suspended process cannot handle the signal until it is resumed.
-        Descendants.send(stopSignal, SIGCONT, includingGroup: child)
+        Descendants.send(stopSignal, SIGCONT, includingGroup: child, isCommandRunning: status == nil)
     }
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.

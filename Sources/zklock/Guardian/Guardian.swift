@@ -137,7 +137,7 @@ struct Guardian {
             } else if let child, status == nil {
                 kill(-child, number)
             } else if let child, isWaitingForDescendants, number != SIGTSTP {
-                let wasSent = Descendants.send(number, includingGroup: child)
+                let wasSent = Descendants.send(number, includingGroup: child, isCommandRunning: false)
                 if wasSent { backgroundWork.received(number, stopSignal: stopSignal) }
                 // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants
                 // to stop them too.

@@ -42,7 +42,7 @@ struct FiringText {
 
     /// The reason to store in the job's record.
     static func failure(forBackgroundInterruption signal: Int32) -> String {
-        "the command's background processes were interrupted by \(describe(signal: signal))"
+        "the command's background processes may not have finished after \(describe(signal: signal))"
     }
 
     /// Completes a message about a command that zklock has stopped or could not start.

@@ -60,4 +60,17 @@ import ZooKeeperLocks
             #expect(try await client.lastRun(ofJobAt: "/x")?.outcome == .succeeded)
         }
     }
+
+    /// The idle processes prolong the search of `/proc`.
+    @Test func cleanupThatAWorkerStartsAfterTheSignalIsNotSignalled() async throws {
+        let setup = """
+            for (1..500) { next if fork; close STDOUT; sleep 600; exit }
+            $SIG{TERM} = sub { $stop = 1 }; close STDOUT; sleep 1 until $stop;
+            system "setsid", "sleep", "1"; print STDERR "cleanup ended with $?\\n"; exit
+            """
+        try await withZklock { zklock, _ in
+            let ended = try await run(zklock, setup: setup) { kill($0, SIGTERM) }
+            #expect(ended.error.contains("cleanup ended with 0"), "\(ended)")
+        }
+    }
 }
