@@ -9,9 +9,11 @@ extension String {
 
     /// In Base64, DER starts with `M`, and PEM text with `LS0t`. The shortest key, for Ed25519, has 64 characters.
     private var mayBeBase64Key: Bool {
-        let text = filter { !$0.isWhitespace }
-        let hasKeyPrefix = text.hasPrefix("M") || text.hasPrefix("LS0t")
-        let isBase64 = text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "+/=".contains($0)) }
-        return hasKeyPrefix && isBase64 && text.count >= 64
+        let runs = filter { !$0.isWhitespace }.split { !$0.isBase64 }
+        return runs.contains { ($0.hasPrefix("M") || $0.hasPrefix("LS0t")) && $0.count >= 64 }
     }
+}
+
+extension Character {
+    fileprivate var isBase64: Bool { isASCII && (isLetter || isNumber || "+/=".contains(self)) }
 }

@@ -44,7 +44,10 @@ import Testing
     }
 
     /// Such text could be a relative path, so it is not rejected.
-    @Test(arguments: [keyBody, keyBody + "\r\n" + keyBody + "==\n", "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0t" + keyBody])
+    @Test(arguments: [
+        keyBody, keyBody + "\r\n" + keyBody + "==\n", "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0t" + keyBody,
+        "\"\(keyBody)\"", keyBody + #"\n"# + keyBody, keyBody + "\n-----END PRIVATE KEY-----",
+    ])
     func base64KeyInPlaceOfAFileIsNotShown(text: String) throws {
         let tls = TLS(certificateFile: "/etc/shop/client.pem", keyFile: text)
         #expect(tls.description.contains("/etc/shop/client.pem") && !tls.description.contains("EXAMPLEKEY"))
