@@ -1,3 +1,4 @@
+import Logging
 public import ZooKeeper
 
 #if canImport(FoundationEssentials)
@@ -91,7 +92,9 @@ extension JobControl {
                     continue
                 }
                 if error.code == .cancelled {
-                    _ = await EnclosingLoss.waitForCleanup { [number] in try? await withdraw(number, for: scheduled) }
+                    await Watchdog.waitForCleanup(on: client) { [number] in
+                        await withdrawAfterCancellation(number, for: scheduled)
+                    }
                 }
                 throw error
             }
@@ -115,11 +118,15 @@ extension JobControl {
         if let result = await submission.valueUnlessCancelled() { return try result.get() }
 
         // A caller that is cancelled must know whether there is a request to withdraw, so finish the write.
-        if let result = await EnclosingLoss.waitForCleanup({ await submission.value() }) { return try result.get() }
+        let result = await Watchdog.waitForCleanup(on: client) { await submission.value() }
+        if let result { return try result.get() }
 
-        // An enclosing lock is lost, so the caller cannot wait any longer.
+        // A watchdog is about to kill the process, so the caller cannot wait any longer.
         if !isDetached {
-            Task.detached { _ = try? await withdraw(submission.value().get(), for: scheduled) }
+            await Watchdog.waitForCleanup(on: client) {
+                guard case .success(let number) = await submission.value() else { return }
+                await withdrawAfterCancellation(number, for: scheduled)
+            }
         }
         var failure = error(.cancelled, "run", "")
         failure.outcomeIsUnknown = true
@@ -158,6 +165,18 @@ extension JobControl {
             }
         }
         return !isStarted
+    }
+
+    /// Logs a failure, because the caller receives only its cancellation.
+    private func withdrawAfterCancellation(_ number: Int64, for scheduled: Int64?) async {
+        do throws(ZooKeeperError) {
+            _ = try await withdraw(number, for: scheduled)
+        } catch {
+            client.reportLimited(
+                .warning,
+                "a cancelled request for a run could not be withdrawn, so the job may still run; withdraw it again",
+                metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.error": "\(error)"])
+        }
     }
 
     static func wait(forAnyOf watches: [Watch], until deadline: ContinuousClock.Instant?) async {

@@ -58,7 +58,7 @@ public struct JobControl: Sendable {
         }
         if let blocker {
             blocker.cancel()
-            _ = await EnclosingLoss.waitForCleanup { await blocker.result }
+            _ = await Watchdog.waitForCleanup(on: client) { await blocker.result }
         }
         if let failure { throw failure }
     }

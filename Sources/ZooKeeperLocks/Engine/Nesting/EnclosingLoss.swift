@@ -6,9 +6,15 @@ import _ZooKeeperMutex
 /// Such a body or closure has only the stop margin in which to end. A call inside it therefore does not wait for the
 /// server to confirm a cleanup, which continues in the background.
 final class EnclosingLoss: Sendable {
+    private struct Source {
+        let resource: any HeldResource
+        /// If set, a loss counts only while this watchdog is running.
+        var watchdog: Watchdog?
+    }
+
     private struct State {
         /// Cleared at the end, so that a lease does not retain those that enclosed its wait.
-        var resources: [any HeldResource]
+        var sources: [Source]
         var stopWaiting: (@Sendable () -> Void)?
         var handlers: [Int] = []
         var hasOccurred = false
@@ -24,17 +30,21 @@ final class EnclosingLoss: Sendable {
         in bodies: [RunningBody.Enclosing], under watchdogs: [Watchdog], ignoring ignored: Lease?,
         includingStarters: Bool = false
     ) {
-        var resources = bodies.compactMap { enclosing -> (any HeldResource)? in
+        let resources = bodies.compactMap { enclosing -> (any HeldResource)? in
             guard enclosing.awaitsCurrentTask || includingStarters else { return nil }
             guard let lease = enclosing.body.lease else { return enclosing.body.holder as? any HeldResource }
             return lease === ignored ? nil : lease.holder
         }
-        for lease in watchdogs.compactMap(\.lease) where lease !== ignored { resources.append(lease.holder) }
-        if resources.isEmpty { return nil }
-        self.init(resources)
+        var sources = resources.map { Source(resource: $0) }
+        for watchdog in watchdogs {
+            guard let lease = watchdog.lease, lease !== ignored else { continue }
+            sources.append(Source(resource: lease.holder, watchdog: watchdog))
+        }
+        if sources.isEmpty { return nil }
+        self.init(sources)
     }
 
-    private init(_ resources: [any HeldResource]) { state = Locked(State(resources: resources)) }
+    private init(_ sources: [Source]) { state = Locked(State(sources: sources)) }
 
     /// Returns the object for a call from the current task. It allocates nothing outside a body or a watchdog's closure.
     @inline(never) static func ofCurrentTask(
@@ -43,15 +53,6 @@ final class EnclosingLoss: Sendable {
         let watchdogs = Watchdog.enclosing
         if bodies.isEmpty, watchdogs.isEmpty { return nil }
         return EnclosingLoss(in: bodies, under: watchdogs, ignoring: ignored)
-    }
-
-    /// Runs `cleanup` to its end in another task, and returns its result, or `nil` as soon as there is an enclosing loss.
-    static func waitForCleanup<Value: Sendable>(_ cleanup: @escaping @Sendable () async -> Value) async -> Value? {
-        let outcome = Promise<Value?>()
-        Task.detached { outcome.resolve(await cleanup()) }
-        let loss = ofCurrentTask()?.observe { outcome.resolve(nil) }
-        defer { loss?.end() }
-        return await outcome.value()
     }
 
     /// Calls `stopWaiting` on each loss, and immediately after an earlier one. ``end()`` must be called afterwards.
@@ -70,7 +71,9 @@ final class EnclosingLoss: Sendable {
     func stopping(_ stop: @escaping @Sendable () -> Void) -> EnclosingLoss { add(LossHandler(stop: { _ in stop() })) }
 
     private func add(_ handler: LossHandler) -> EnclosingLoss {
-        let handlers = state.withLock { $0.resources }.map { $0.addLossHandler(handler) }
+        let handlers = state.withLock { $0.sources }.map { source in
+            source.resource.addLossHandler(source.watchdog?.whileRunning(handler) ?? handler)
+        }
         state.withLock { $0.handlers = handlers }
         return self
     }
@@ -80,9 +83,9 @@ final class EnclosingLoss: Sendable {
 
     func end() {
         // The closure is released outside the lock, since a deinitializer may run.
-        let (resources, handlers, _) = state.withLock {
-            (exchange(&$0.resources, with: []), $0.handlers, $0.stopWaiting.take())
+        let (sources, handlers, _) = state.withLock {
+            (exchange(&$0.sources, with: []), $0.handlers, $0.stopWaiting.take())
         }
-        for (resource, handler) in zip(resources, handlers) { resource.removeLossHandler(handler) }
+        for (source, handler) in zip(sources, handlers) { source.resource.removeLossHandler(handler) }
     }
 }

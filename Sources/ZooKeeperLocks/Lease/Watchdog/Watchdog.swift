@@ -18,14 +18,12 @@ final class Watchdog: Sendable {
         var removeHandlers: @Sendable () -> Void = {}
     }
 
-    /// The watchdogs in whose closures the current task runs or was started; see ``EnclosingLoss``.
-    @TaskLocal static var enclosing: [Watchdog] = []
-
     private let timer: KillTimer
     private let state: Locked<State?>
 
     /// The lease that the watchdog protects, or `nil` once it has stopped.
     var lease: Lease? { state.withLock { $0?.lease } }
+    var isRunning: Bool { state.withLock { $0 != nil } }
 
     init(_ lease: Lease) throws(LockError) {
         try lease.checkHeld()
@@ -65,20 +63,6 @@ final class Watchdog: Sendable {
             }
         }
     }
-
-    /// Runs the watchdog's closure, so that calls inside it find this watchdog.
-    func enclose<R>(_ body: () throws -> R) rethrows -> R { try Self.$enclosing.withValue(chain, operation: body) }
-
-    func enclose<R>(isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> R) async rethrows -> R {
-        try await Self.$enclosing.withValue(chain) {
-            // Without this capture, the closure would leave the caller's actor.
-            _ = isolation
-            return try await body()
-        }
-    }
-
-    /// It omits the stopped watchdogs, which would accumulate if each closure started the task of the next.
-    private var chain: [Watchdog] { Self.enclosing.filter { $0.lease != nil } + [self] }
 
     /// Returns whether this call has started to release the lock, because the body had already ended.
     @discardableResult

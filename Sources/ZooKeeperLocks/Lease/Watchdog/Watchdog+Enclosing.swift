@@ -1,0 +1,51 @@
+import ZooKeeper
+
+/// Lets the calls inside a watchdog's closure find that watchdog, so that they do not delay the closure after a loss.
+extension Watchdog {
+    /// The watchdogs in whose closures the current task runs or was started; see ``EnclosingLoss``.
+    @TaskLocal static var enclosing: [Watchdog] = []
+
+    /// Runs the watchdog's closure, so that calls inside it find this watchdog.
+    func enclose<R>(_ body: () throws -> R) rethrows -> R { try Self.$enclosing.withValue(chain, operation: body) }
+
+    func enclose<R>(isolation: isolated (any Actor)? = #isolation, _ body: () async throws -> R) async rethrows -> R {
+        try await Self.$enclosing.withValue(chain) {
+            // Without this capture, the closure would leave the caller's actor.
+            _ = isolation
+            return try await body()
+        }
+    }
+
+    /// It omits the stopped watchdogs, which would accumulate if each closure started the task of the next.
+    private var chain: [Watchdog] { Self.enclosing.filter(\.isRunning) + [self] }
+
+    /// Whether a running watchdog around the current task has lost its lock.
+    static var hasEnclosingLoss: Bool { enclosing.contains { $0.lease?.holder.withHoldState(\.loss) != nil } }
+
+    /// Returns a handler that does nothing once this watchdog has stopped.
+    func whileRunning(_ handler: LossHandler) -> LossHandler {
+        LossHandler(
+            stop: { if self.isRunning { handler.stop?($0) } }, notify: { if self.isRunning { handler.notify?($0) } })
+    }
+
+    /// Runs `cleanup` despite a cancellation, and waits for it unless a watchdog around the current task loses its lock.
+    /// The client's shutdown then waits for it instead.
+    ///
+    /// - Returns: `nil` if the cleanup continues in the background.
+    @discardableResult
+    static func waitForCleanup<Value: Sendable>(
+        on client: ZooKeeperClient, _ cleanup: @escaping @Sendable () async -> Value
+    ) async -> Value? {
+        let session = client.currentSession
+        let shutdownDelay = session?.observe(delaysShutdown: true) { _ in }.0
+        let outcome = Promise<Value?>()
+        Task.detached {
+            let value = await cleanup()
+            if let shutdownDelay { session?.removeObserver(shutdownDelay) }
+            outcome.resolve(value)
+        }
+        let loss = EnclosingLoss(in: [], under: enclosing, ignoring: nil)?.observe { outcome.resolve(nil) }
+        defer { loss?.end() }
+        return await outcome.value()
+    }
+}
