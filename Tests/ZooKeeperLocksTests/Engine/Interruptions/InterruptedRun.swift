@@ -53,20 +53,17 @@ final class InterruptedRun: Sendable {
         var wasTooSlow = false
     }
 
-    private typealias Outcome = Promise<Result<Void, any Error>>
-
     /// How long an interrupted call gets to end before its connection recovers. That covers a check of its outcome and two
     /// releases. Some calls, such as a downgrade, wait for the recovery.
     private static let patience = Contender.cleanupTimeout * 3.5
 
     private let sweptCase: Case
     private let timeout: Duration?
-    private let ensemble = InterceptedEnsemble()
-    private let ledger = HolderLedger()
-    private let executor = CountingExecutor()
+    private let group = ParticipantGroup()
     private let summary = Locked(Summary())
-    /// Resolves when nothing is left to do, which ends the participants that run until they are stopped.
-    private let isQuiet = Promise<Void>()
+
+    private var ensemble: InterceptedEnsemble { group.ensemble }
+    private var ledger: HolderLedger { group.ledger }
 
     private init(_ sweptCase: Case, timeout: Duration?) {
         self.sweptCase = sweptCase
@@ -88,18 +85,14 @@ final class InterruptedRun: Sendable {
         // Calls without a timeout of their own end at the request timeout.
         if let timeout { configuration.requestTimeout = timeout }
         try await ensemble.with { remote, remoteRequests in
-            remoteRequests.setRule { [executor] _ in
-                executor.activity.add()
-                return .forward
-            }
+            group.observe(remoteRequests)
             try await ensemble.with(configuration) { local, localRequests in
                 do {
                     try await conduct(local: local, localRequests, remote: remote)
                 } catch {
                     ledger.violations.append("\(error)")
                 }
-                isQuiet.resolve(())
-                ledger.finishAllBodiesFromNowOn()
+                group.letAllFinish()
                 localRequests.resume()
                 await ensemble.endStalls()
             }
@@ -112,18 +105,18 @@ final class InterruptedRun: Sendable {
         local: ZooKeeperClient, _ interceptor: InterceptedEnsemble.Interceptor, remote: ZooKeeperClient
     ) async throws {
         let call = sweptCase.call
-        try await call.prepare(participant(.earlierHolder, remote))
-        var rivals: [Outcome] = []
+        try await call.prepare(group.participant(.earlierHolder, remote))
+        var rivals: [ParticipantGroup.Outcome] = []
         if sweptCase.isContended {
-            rivals.append(await start(call.earlierHolder ?? call.rival, as: .earlierHolder, remote).outcome)
+            rivals.append(await group.start(call.earlierHolder ?? call.rival, as: .earlierHolder, remote).outcome)
         }
 
         let begin = ContinuousClock.now
         arm(interceptor, of: local, since: begin)
-        let (task, outcome) = await start(call.call, as: .caller, local)
-        rivals.append(await start(call.rival, as: .localWaiter, local).outcome)
-        rivals.append(await start(call.rival, as: .remoteWaiter, remote).outcome)
-        try await finishBodies { outcome.current != nil || summary.withLock(\.wasInterrupted) }
+        let (task, outcome) = await group.start(call.call, as: .caller, local, timeout: timeout)
+        rivals.append(await group.start(call.rival, as: .localWaiter, local).outcome)
+        rivals.append(await group.start(call.rival, as: .remoteWaiter, remote).outcome)
+        try await group.finishBodies { outcome.current != nil || summary.withLock(\.wasInterrupted) }
         interceptor.resume()
 
         if let fault = sweptCase.fault, summary.withLock(\.wasInterrupted) {
@@ -132,7 +125,7 @@ final class InterruptedRun: Sendable {
         } else if let timeout, .now - begin >= timeout {
             summary.withLock { $0.wasTooSlow = true }
         }
-        try await finishBodies { ([outcome] + rivals).allSatisfy { $0.current != nil } }
+        try await group.finishBodies { ([outcome] + rivals).allSatisfy { $0.current != nil } }
 
         for rival in rivals { try await rival.value().get() }
         let result = await outcome.value()
@@ -143,35 +136,12 @@ final class InterruptedRun: Sendable {
 
     // MARK: Steps
 
-    private func participant(_ role: Participant.Role, _ client: ZooKeeperClient) -> Participant {
-        Participant(
-            role: role, client: client, timeout: role == .caller ? timeout : nil, ledger: ledger, isQuiet: isQuiet)
-    }
-
-    /// Starts a participant, and lets it proceed as far as it can.
-    private func start(
-        _ step: @escaping SweptCall.Step, as role: Participant.Role, _ client: ZooKeeperClient
-    ) async -> (task: Task<Void, Never>, outcome: Outcome) {
-        let outcome = Outcome()
-        let participant = participant(role, client)
-        let task = Task(executorPreference: executor) {
-            do {
-                try await step(participant)
-                outcome.resolve(.success(()))
-            } catch {
-                outcome.resolve(.failure(error))
-            }
-        }
-        await settle()
-        return (task, outcome)
-    }
-
     /// Counts the client's requests, and stalls its connection at that of the fault.
     private func arm(
         _ interceptor: InterceptedEnsemble.Interceptor, of client: ZooKeeperClient, since begin: ContinuousClock.Instant
     ) {
         interceptor.setRule { [self] _ in
-            executor.activity.add()
+            group.recordActivity()
             summary.withLock { summary in
                 if let fault = sweptCase.fault, fault.request == summary.requests {
                     ensemble.stall(fault.withheld, of: client)
@@ -184,22 +154,24 @@ final class InterruptedRun: Sendable {
         }
     }
 
-    private func interrupt(_ task: Task<Void, Never>, _ outcome: Outcome, by interruption: Fault.Interruption)
+    private func interrupt(
+        _ task: Task<Void, Never>, _ outcome: ParticipantGroup.Outcome, by interruption: Fault.Interruption
+    )
         async throws
     {
         switch interruption {
         case .cancellation: task.cancel()
         case .timeout: await waitForTimers(dueWithin: timeout ?? .zero)
         }
-        await settle()
+        await group.settle()
         // A timeout does not end a body, and neither does every cancellation.
         ledger.finishBodies(of: .caller)
         _ = try? await within(Self.patience) { await outcome.valueUnlessCancelled() }
-        await settle()
+        await group.settle()
 
         // The waiters keep what they are granted until the recovery, so that an overlap shows.
         ledger.finishBodies(of: .earlierHolder)
-        await settle()
+        await group.settle()
     }
 
     private func recover(_ client: ZooKeeperClient, by recovery: Fault.Recovery) async {
@@ -207,36 +179,7 @@ final class InterruptedRun: Sendable {
         case .resume: await ensemble.endStalls()
         case .reconnect: await ensemble.reconnect(client)
         }
-        await settle()
-    }
-
-    /// Ends the running bodies, and then their successors, until `isDone`.
-    private func finishBodies(until isDone: () -> Bool) async throws {
-        try await waitUntil(every: .milliseconds(20)) {
-            while !isDone() {
-                guard ledger.finishBodies() else {
-                    isQuiet.resolve(())
-                    await settle()
-                    return isDone()
-                }
-                await settle()
-            }
-            return true
-        }
-    }
-
-    /// Waits until the participants and the servers have nothing to do.
-    ///
-    /// The library's unstructured tasks run on the global executor, so this gives them a few turns.
-    private func settle() async {
-        var idleRounds = 0
-        while idleRounds < 3 {
-            let before = executor.activity.value
-            await executor.flush()
-            await ensemble.flush()
-            await Task.yield()
-            idleRounds = executor.activity.value == before ? idleRounds + 1 : 0
-        }
+        await group.settle()
     }
 
     // MARK: Final checks
@@ -247,8 +190,8 @@ final class InterruptedRun: Sendable {
 
         ledger.finishAllBodiesFromNowOn()
         try await within(.seconds(120)) { [self] in
-            try await sweptCase.call.rival(participant(.localWaiter, local))
-            try await sweptCase.call.rival(participant(.remoteWaiter, remote))
+            try await sweptCase.call.rival(group.participant(.localWaiter, local))
+            try await sweptCase.call.rival(group.participant(.remoteWaiter, remote))
         }
         if ledger.completions > sweptCase.call.maximumCompletions {
             ledger.violations.append("the work was completed \(ledger.completions) times")
