@@ -3,16 +3,31 @@ extension ZooKeeperClient {
     /// The deadline for all requests made by the current task.
     @TaskLocal package static var deadline: ContinuousClock.Instant?
 
-    /// Whether the current task records finished work; see ``Session/cleanupDeadline(after:)``.
-    @TaskLocal package static var isRecordingWork: Bool = false
+    /// Whether the current task runs a step of a recipe that repeats its requests after a timeout.
+    @TaskLocal package static var keepsPlace: Bool = false
 
     /// The deadline of a request that the current task makes now.
-    var requestDeadline: ContinuousClock.Instant {
-        var timeout = ContinuousClock.now + configuration.requestTimeout
-        if Self.isRecordingWork, let session = currentSession {
-            timeout = session.cleanupDeadline(after: configuration.requestTimeout)
+    var requestDeadline: RequestDeadline {
+        let timeout = configuration.requestTimeout
+        let own: RequestDeadline = Self.keepsPlace ? .keepingPlace(after: timeout) : .firm(after: timeout)
+        return own.limited(by: Self.deadline)
+    }
+
+    /// Runs `body`, whose requests keep their place in a backlog; see ``RequestDeadline``. The task's ``deadline`` and its
+    /// cancellation still end them. `body` must run no code of the application.
+    package static func keepingPlace<R, Failure>(
+        isolation: isolated (any Actor)? = #isolation, _ body: () async throws(Failure) -> R
+    ) async throws(Failure) -> R {
+        let result = await $keepsPlace.withValue(true) { () async -> Result<R, Failure> in
+            // Without this capture, the closure would leave the caller's actor.
+            _ = isolation
+            do throws(Failure) {
+                return .success(try await body())
+            } catch {
+                return .failure(error)
+            }
         }
-        return Self.deadline.map { min($0, timeout) } ?? timeout
+        return try result.get()
     }
 
     /// Applies a deadline to all requests that `body` makes. Each request fails with `requestTimedOut` at `deadline`,

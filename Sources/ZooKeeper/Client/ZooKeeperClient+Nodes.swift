@@ -178,7 +178,7 @@ extension ZooKeeperClient {
         _ operation: String,
         _ path: NodePath?,
         mayRepeat: Bool,
-        _ attempt: (Session, ContinuousClock.Instant) async -> Result<Response, RequestFailure>
+        _ attempt: (Session, RequestDeadline) async -> Result<Response, RequestFailure>
     ) async throws(ZooKeeperError) -> Response {
         let deadline = requestDeadline
         while true {
@@ -186,7 +186,7 @@ extension ZooKeeperClient {
             if let current = keeper.currentSession {
                 session = current
             } else {
-                session = try await keeper.session(operation, until: deadline)
+                session = try await keeper.session(operation, until: deadline.due.instant)
             }
             switch await attempt(session, deadline) {
             case .success(let response):
@@ -196,7 +196,7 @@ extension ZooKeeperClient {
             case .failure(let failure) where failure.code == .connectionLost && mayRepeat:
                 continue
             case .failure(let failure) where failure.isStaleRead && mayRepeat:
-                try await waitToRepeatRead(operation, path, by: deadline)
+                try await waitToRepeatRead(operation, path, by: deadline.due.instant)
             case .failure(let failure):
                 var error = failure.error(operation: operation, path: path)
                 if failure.code == .requestTimedOut { error.causeOfTimeout = keeper.outages.obstacle?.code }

@@ -24,7 +24,9 @@ extension ZooKeeperClient {
         let limit = min(timeout, configuration.requestTimeout)
         do throws(ZooKeeperError) {
             try await Self.withDeadline(.now + limit) { () async throws(ZooKeeperError) in
-                try await perform(operation, nil, mayRepeat: true) { await $0.commitUntilLeaseIsValid(by: $1) }
+                try await perform(operation, nil, mayRepeat: true) {
+                    await $0.commitUntilLeaseIsValid(by: $1.due.instant)
+                }
             }
         } catch {
             // The leader proposes a transaction even if one of its operations fails, and the client receives that

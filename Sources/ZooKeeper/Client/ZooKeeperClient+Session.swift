@@ -32,7 +32,8 @@ extension ZooKeeperClient {
     /// Returns the data of a znode, or `nil` if it cannot be read within `limit`.
     package func data(of path: NodePath, within limit: Duration) async -> [UInt8]? {
         guard let session = keeper.currentSession, session.connectionStatus == .connected,
-            case .success(.data(let data, _)) = await session.perform(.get(path, watch: nil), deadline: .now + limit)
+            case .success(.data(let data, _)) = await session.perform(
+                .get(path, watch: nil), deadline: .firm(after: limit))
         else { return nil }
         return data
     }

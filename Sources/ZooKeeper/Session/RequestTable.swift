@@ -22,7 +22,7 @@ struct RequestTable {
         var start = Uptime.now
         /// When it was passed to the transport, if it was parked first.
         var resumed: Uptime?
-        var deadline: Uptime
+        var deadline: RequestDeadline
         var isWrite: Bool
         /// Whether the request was passed to the transport, in which case a server may have received it.
         var isSent: Bool
@@ -185,13 +185,23 @@ struct RequestTable {
         }
     }
 
-    mutating func removeOverdue(at now: Uptime) -> [Entry] {
+    /// - Parameter hasBacklog: Whether to postpone the deadlines of the requests that keep their place.
+    mutating func removeOverdue(at now: Uptime, hasBacklog: Bool) -> [Entry] {
         var overdue: [(UInt64, Entry)] = []
         slots.forEach { key, slot in
-            if case .waiting(let entry) = slot, entry.details.deadline <= now { overdue.append((key, entry)) }
+            if case .waiting(let entry) = slot, entry.details.deadline.due <= now { overdue.append((key, entry)) }
         }
-        for (key, entry) in overdue { abandon(key, entry) }
-        return overdue.map(\.1)
+        var removed: [Entry] = []
+        for (key, var entry) in overdue {
+            if hasBacklog, let postponed = entry.details.deadline.postponed(at: now) {
+                entry.details.deadline = postponed
+                slots[key] = .waiting(entry)
+            } else {
+                abandon(key, entry)
+                removed.append(entry)
+            }
+        }
+        return removed
     }
 
     /// Stops waiting for the response, but keeps the slot if a watch or the backlog depends on that response.
@@ -212,7 +222,7 @@ struct RequestTable {
         var earliest: Uptime?
         slots.forEach { _, slot in
             guard case .waiting(let entry) = slot else { return }
-            earliest = min(earliest ?? entry.details.deadline, entry.details.deadline)
+            earliest = min(earliest ?? entry.details.deadline.due, entry.details.deadline.due)
         }
         return earliest
     }

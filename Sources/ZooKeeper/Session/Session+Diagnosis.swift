@@ -22,7 +22,7 @@ extension Session {
         // In a transaction, a follower rejects a local session with the same code as an expired one. For a single
         // create, the codes differ. The parent of this path does not exist, so nothing is created.
         let path = NodePath(unchecked: "/missing-\(UInt64.random(in: 0 ... .max))/probe")
-        submit(.create(path, data: [], mode: .ephemeral, acl: [.open]), deadline: details.deadline.instant) {
+        submit(.create(path, data: [], mode: .ephemeral, acl: [.open]), deadline: details.deadline) {
             [failure] result in
             guard case .failure(let cause) = result, cause.code == .ephemeralOnLocalSession else {
                 return completion(.failure(failure))

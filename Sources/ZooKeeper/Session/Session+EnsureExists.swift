@@ -17,7 +17,7 @@ extension Session {
         mode: CreateMode = .container,
         acl: [ACL],
         from first: NodePath? = nil,
-        deadline: ContinuousClock.Instant,
+        deadline: RequestDeadline,
         onCreate: (@Sendable () -> Void)? = nil,
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
@@ -34,7 +34,9 @@ extension Session {
                 guard let parent = path.parent else {
                     guard let createChrootParents else { return handler(.failure(.chrootMissing)) }
                     Task { [self] in
-                        if let failure = await createChrootParents(deadline) { return handler(.failure(failure)) }
+                        if let failure = await createChrootParents(deadline.due.instant) {
+                            return handler(.failure(failure))
+                        }
                         ensureExists(
                             path, data: data, mode: mode, acl: acl, from: first, deadline: deadline, onCreate: onCreate,
                             handler: handler)

@@ -21,7 +21,7 @@ extension Session {
             await waitForConnection(after: epoch, until: deadline)
         }
         // This also reports a timeout, a cancellation or the end of the session.
-        return await perform(.emptyWrite, deadline: deadline)
+        return await perform(.emptyWrite, deadline: .firm(at: deadline))
     }
 
     /// Also returns if the session ends or the calling task is cancelled.

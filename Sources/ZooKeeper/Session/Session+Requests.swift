@@ -12,11 +12,10 @@ extension Session {
     /// - Parameter owner: If it ends while the request is parked, the request is not sent. Pass `nil` for a watch.
     package func submit(
         _ request: Request,
-        deadline: ContinuousClock.Instant,
+        deadline: RequestDeadline,
         owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
-        let deadline = Uptime(deadline)
         if let error = request.validationError(prefixLength: prefixLength) {
             failSharedWatches(core.withLock { core in request.watch.map { core.watches.withdraw($0) } ?? [] })
             return handler(.failure(RequestFailure(error.code, detail: error.detail)))
@@ -58,7 +57,7 @@ extension Session {
         _ request: Request, _ id: RequestID, _ owner: (any RequestOwner)?, _ details: RequestTable.Details,
         _ core: inout Core
     ) -> Submission {
-        armSweep(details.deadline, &core)
+        armSweep(details.deadline.due, &core)
         core.silence.expectResponse(at: details.start)
         if !core.mayFillWindow { reportPendingSize(&core) }
         if details.isSent { return .sent(id, epoch: core.epoch) }
@@ -82,13 +81,13 @@ extension Session {
     /// that was already sent may still be executed.
     ///
     /// - Parameter isUnrepeatable: Whether the caller would fail with an unknown outcome if the connection ended.
-    package func perform(_ request: Request, deadline: ContinuousClock.Instant, isUnrepeatable: Bool = false) async
+    package func perform(_ request: Request, deadline: RequestDeadline, isUnrepeatable: Bool = false) async
         -> RequestResult
     {
         let id = core.withLock { $0.requests.reserve() }
         return await withTaskCancellationHandler {
             await withUnsafeContinuation { continuation in
-                record(request, id, Uptime(deadline), isUnrepeatable: isUnrepeatable, continuation)
+                record(request, id, deadline, isUnrepeatable: isUnrepeatable, continuation)
             }
         } onCancel: {
             cancel(id)
@@ -98,7 +97,7 @@ extension Session {
     private func record(
         _ request: Request,
         _ id: RequestID,
-        _ deadline: Uptime,
+        _ deadline: RequestDeadline,
         isUnrepeatable: Bool,
         _ continuation: UnsafeContinuation<RequestResult, Never>
     ) {
@@ -175,7 +174,7 @@ extension Session {
         let (overdue, followers) = core.withLock { core in
             let start = Uptime.now
             core.sweep = nil
-            let overdue = core.requests.removeOverdue(at: start)
+            let overdue = core.requests.removeOverdue(at: start, hasBacklog: core.hasRequestBacklog)
             let followers = overdue.flatMap { cancelWatch($0.details, &core) }
             core.purgeParked()
             // A sweep scans every request. If thousands of requests time out in quick succession, sweeping once for
@@ -192,7 +191,7 @@ extension Session {
 }
 
 extension RequestTable.Details {
-    init(_ request: Request, deadline: Uptime, isSent: Bool) {
+    init(_ request: Request, deadline: RequestDeadline, isSent: Bool) {
         self.init(
             deadline: deadline, isWrite: request.isWrite, isSent: isSent, size: request.bufferedSize,
             watch: request.watch)

@@ -76,9 +76,9 @@ extension Session {
         _ request: Request, within limit: Duration, _ handler: @escaping @Sendable (RequestResult) -> Void,
         _ core: inout Core
     ) -> RequestID {
-        var details = RequestTable.Details(request, deadline: .now + limit, isSent: true)
+        var details = RequestTable.Details(request, deadline: .firm(after: limit), isSent: true)
         details.hasPassedParkedRequests = core.hasUsableConnection && !core.parked.isEmpty
-        armSweep(details.deadline, &core)
+        armSweep(details.deadline.due, &core)
         return core.requests.insert(RequestTable.Entry(completion: .handler(handler), details: details))
     }
 
@@ -86,13 +86,6 @@ extension Session {
 
     /// Whether the session is connected, but requests are waiting for those in flight.
     package var hasRequestBacklog: Bool { core.withLock { $0.hasRequestBacklog } }
-
-    /// Returns the deadline for a request that frees a znode or records finished work, and is repeated until it succeeds.
-    ///
-    /// Behind a backlog, it does not time out. It would lose its place, and might never be sent while the load lasts.
-    package func cleanupDeadline(after timeout: Duration) -> ContinuousClock.Instant {
-        .now + (hasRequestBacklog ? .unlimited : timeout)
-    }
 
     /// Sends as many parked requests as the limit allows, then marks the session as connected. Requests that are
     /// submitted in the meantime are queued behind the parked ones.

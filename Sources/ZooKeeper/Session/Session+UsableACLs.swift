@@ -16,7 +16,7 @@ extension Session {
     /// Submits a request that creates a path, unless its ACL denies this session the `create` permission. In that case,
     /// the failure has `wasNeverSent` set.
     func submitIfUsable(
-        _ request: Request, deadline: ContinuousClock.Instant, handler: @escaping @Sendable (RequestResult) -> Void
+        _ request: Request, deadline: RequestDeadline, handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         guard case .create(let path, _, _, let acl) = request, path != .root, !isKnownUsable(acl) else {
             return submit(request, deadline: deadline, handler: handler)

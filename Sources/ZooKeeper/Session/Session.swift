@@ -137,8 +137,7 @@ package final class Session: Sendable {
         // Parked requests are sent in order, so the credentials precede every other request. There is no need to wait
         // for the responses, because a rejected credential ends the session. The credentials have no deadline because
         // they are submitted only once and must be sent however long the first connection takes.
-        let deadline = ContinuousClock.now + .unlimited
-        for credential in credentials { submit(.authenticate(credential), deadline: deadline) { _ in } }
+        for credential in credentials { submit(.authenticate(credential), deadline: .firm(after: .unlimited)) { _ in } }
         do {
             try transport.open(timeout: timeout, for: self)
         } catch {

@@ -55,7 +55,7 @@ extension Lease {
         _ write: @escaping @Sendable () async throws(LockError) -> Value,
         waitUntilOverdue: @escaping @Sendable () async throws -> Void
     ) async -> Result<Value, LockError> {
-        let writer = ZooKeeperClient.$isRecordingWork.withValue(true) { Task { await Result(awaiting: write) } }
+        let writer = ZooKeeperClient.$keepsPlace.withValue(true) { Task { await Result(awaiting: write) } }
         let session = contender.session
         let registration = session?.observe { if case .ended = $0 { writer.cancel() } }
         if case .ended? = registration?.1 { writer.cancel() }

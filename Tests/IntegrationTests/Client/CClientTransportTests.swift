@@ -64,7 +64,7 @@ struct CClientTransportTests {
                 let states = client.states
                 // Block the event loop, which would otherwise detect the lost connection first.
                 let (latch, isBusy) = (Latch(), Promise<Void>())
-                session.submit(.get(.root, watch: nil), deadline: .now + .seconds(60)) { _ in
+                session.submit(.get(.root, watch: nil), deadline: .firm(after: .seconds(60))) { _ in
                     isBusy.resolve(())
                     latch.wait(atMost: .seconds(30))
                 }
@@ -76,7 +76,9 @@ struct CClientTransportTests {
                 ) {
                     let result = Promise<RequestResult>()
                     results.append(result)
-                    session.submit(.delete(NodePath(unchecked: "/n"), version: nil), deadline: .now + .seconds(60)) {
+                    session.submit(
+                        .delete(NodePath(unchecked: "/n"), version: nil), deadline: .firm(after: .seconds(60))
+                    ) {
                         result.resolve($0)
                     }
                 }

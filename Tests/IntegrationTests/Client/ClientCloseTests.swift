@@ -97,7 +97,7 @@ import ZooKeeperTestKit
                 states = client.states
                 let session = try #require(client.keeper.currentSession)
                 // The response arrives on the event loop thread, so the last reference is released there.
-                session.submit(.exists(.root, watch: nil), deadline: .now + .seconds(5)) { [client] _ in
+                session.submit(.exists(.root, watch: nil), deadline: .firm(after: .seconds(5))) { [client] _ in
                     withExtendedLifetime(client) {}
                 }
             }

@@ -13,7 +13,7 @@ import Testing
             let client = try withMetricsFactory(metrics) { try ZooKeeperClient(configuration.logging(to: lines)) }
             try await client.keeper.firstConnection()
             let (session, states) = (try #require(client.keeper.currentSession), client.states)
-            let details = RequestTable.Details(.sync(.root), deadline: .now, isSent: true)
+            let details = RequestTable.Details(.sync(.root), deadline: .firm(after: .zero), isSent: true)
             session.completeFailedRequest(TransportError(status: ProtocolStatus.sessionMoved), details, nil)
             _ = await first(of: states) { $0 == .suspended }
             _ = await first(of: states) { $0 == .connected }

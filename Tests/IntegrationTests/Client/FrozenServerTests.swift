@@ -12,7 +12,9 @@ import ZooKeeperTestKit
                 let session = try #require(client.keeper.currentSession)
                 let (path, data) = (try NodePath("/never-created"), [UInt8](repeating: 1, count: 1_000_000))
                 await proxy.freeze()
-                for _ in 0..<30 { _ = await session.perform(.set(path, data: data, version: nil), deadline: .now) }
+                for _ in 0..<30 {
+                    _ = await session.perform(.set(path, data: data, version: nil), deadline: .firm(after: .zero))
+                }
                 #expect(session.transport.requestsInFlight < 12)
                 if reconnects { await proxy.cut() }
                 await proxy.thaw()

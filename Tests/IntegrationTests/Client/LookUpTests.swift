@@ -75,7 +75,7 @@ import _ZooKeeperMutex
             try await keeper.firstConnection()
             let (session, states) = (try #require(keeper.currentSession), keeper.broadcast.states())
             let credential = Credential(scheme: "nonsense", data: [1])
-            session.submit(.authenticate(credential), deadline: .now + .seconds(60)) { _ in }
+            session.submit(.authenticate(credential), deadline: .firm(after: .seconds(60))) { _ in }
             _ = await first(of: states) { $0 == .authenticationFailed }
             let targets = try await within(.seconds(60)) { await resolver.takeoverTargets.valueUnlessCancelled() }
             #expect(targets == session.transport.network?.targets)

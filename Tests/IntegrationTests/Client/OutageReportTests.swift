@@ -47,7 +47,7 @@ import ZooKeeperTestKit
             let lines = Recorder<String>()
             try await ZooKeeperClient.with(configuration.logging(to: lines)) { client in
                 let session = try #require(client.keeper.currentSession)
-                let details = RequestTable.Details(.sync(.root), deadline: .now, isSent: true)
+                let details = RequestTable.Details(.sync(.root), deadline: .firm(after: .zero), isSent: true)
                 for _ in 0..<5 { session.completeFailedRequest(TransportError(status: -127), details, nil) }
                 #expect(client.explaining("no response").contains("overloaded"))
             }

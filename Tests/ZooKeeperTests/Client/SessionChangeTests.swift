@@ -59,7 +59,7 @@ import _ZooKeeperMutex
                     session.complete(id, .success(.done))
                     return nil
                 }
-                old.submit(.sync(.root), deadline: .now + Session.testTimeout) { _ in }
+                old.submit(.sync(.root), deadline: .firm(after: Session.testTimeout)) { _ in }
                 // The keeper compares the two sessions on the timer thread, so using the same thread keeps the order
                 // deterministic on a busy machine.
                 TimerThread.shared.schedule(at: .now) {

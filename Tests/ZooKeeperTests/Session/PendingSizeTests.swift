@@ -6,7 +6,8 @@ import Testing
     private var table = RequestTable()
 
     private mutating func insert(_ request: Request) -> RequestID {
-        table.insert(.init(completion: .handler { _ in }, details: .init(request, deadline: .now, isSent: true)))
+        table.insert(
+            .init(completion: .handler { _ in }, details: .init(request, deadline: .firm(after: .zero), isSent: true)))
     }
 
     @Test mutating func onlyManyBytesOnTheWireCanFillAWindow() {

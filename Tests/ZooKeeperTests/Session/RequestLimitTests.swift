@@ -23,7 +23,7 @@ import _ZooKeeperMutex
     init() throws { session = try .connected(over: transport) }
     deinit { session.end(.closed) }
 
-    private var deadline: ContinuousClock.Instant { .now + Session.testTimeout }
+    private var deadline: RequestDeadline { .firm(after: Session.testTimeout) }
     private var sent: [Request] { transport.requests.withLock { $0.map(\.request) } }
 
     private func submit(_ request: Request, count: Int = 1) {
@@ -88,7 +88,7 @@ import _ZooKeeperMutex
     }
 
     @Test func responseToAnAbandonedWriteExtendsTheLease() async {
-        _ = await session.perform(write, deadline: .now)
+        _ = await session.perform(write, deadline: .firm(after: .zero))
         #expect(session.validUntil(confirmed: false) == nil)
         completeSent()
         #expect(session.validUntil(confirmed: false) != nil)

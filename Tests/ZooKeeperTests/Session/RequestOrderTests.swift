@@ -32,7 +32,7 @@ import _ZooKeeperMutex
     private mutating func submit(_ data: [UInt8], timesOut: Bool) async {
         let number = calls.count
         let request = Request.set(.root, data: data, version: Int32(number))
-        let deadline = ContinuousClock.now + (timesOut ? .zero : Session.testTimeout)
+        let deadline = RequestDeadline.firm(after: timesOut ? .zero : Session.testTimeout)
         calls.append(
             Task { [session, isUnrepeatable] in
                 await session.perform(request, deadline: deadline, isUnrepeatable: isUnrepeatable)

@@ -14,7 +14,7 @@ import _ZooKeeperMutex
     private var laterOperations: [String] { transport.requests.withLock { $0.dropFirst(3).map(\.request.operation) } }
 
     private func cancelWrite(in session: Session) async throws {
-        let task = Task { await session.perform(Self.write, deadline: .now + .seconds(900)) }
+        let task = Task { await session.perform(Self.write, deadline: .firm(after: .seconds(900))) }
         try await waitUntil { session.core.withLock { $0.requests.earliestDeadline != nil } }
         task.cancel()
         _ = await task.value
@@ -25,7 +25,7 @@ import _ZooKeeperMutex
         let session = try Session.connected(over: transport)
         for _ in 0..<12 { try await cancelWrite(in: session) }
         for request in [Request.sync(.root), .getACL(.root)] {
-            session.submit(request, deadline: .now + .seconds(900)) { _ in }
+            session.submit(request, deadline: .firm(after: .seconds(900))) { _ in }
         }
         try #require(transport.ids.count == 3)
         return session
@@ -39,7 +39,7 @@ import _ZooKeeperMutex
         let session = try Session.connected(over: transport)
         defer { session.end(.closed) }
         for index in 0..<20 {
-            let result = await session.perform(requests[kind], deadline: .now)
+            let result = await session.perform(requests[kind], deadline: .firm(after: .zero))
             let failure = #expect(throws: RequestFailure.self) { try result.get() }
             #expect(failure?.code == .requestTimedOut && failure?.outcomeIsUnknown == (index < 3))
         }
@@ -50,7 +50,7 @@ import _ZooKeeperMutex
     @Test func writesWithWaitingCallersAreLimitedToo() throws {
         let session = try Session.connected(over: transport)
         defer { session.end(.closed) }
-        for _ in 0..<20 { session.submit(Self.write, deadline: .now + .seconds(900)) { _ in } }
+        for _ in 0..<20 { session.submit(Self.write, deadline: .firm(after: .seconds(900))) { _ in } }
         #expect(transport.ids.count == 3)
     }
 
@@ -65,10 +65,10 @@ import _ZooKeeperMutex
         let session = try await congestedSession()
         defer { session.end(.closed) }
         transport.beforeNextRequest.withLock {
-            $0 = { session.submit(.get(.root, watch: nil), deadline: .now + .seconds(900)) { _ in } }
+            $0 = { session.submit(.get(.root, watch: nil), deadline: .firm(after: .seconds(900))) { _ in } }
         }
         session.complete(transport.ids[0], .success(.done))
-        session.submit(Self.write, deadline: .now + .seconds(900)) { _ in }
+        session.submit(Self.write, deadline: .firm(after: .seconds(900))) { _ in }
         #expect(laterOperations == ["sync", "get ACL", "get", "set"])
     }
 
@@ -84,7 +84,7 @@ import _ZooKeeperMutex
         session.connectionChanged(.disconnected)
         #expect(laterOperations == [])
         session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
-        for _ in 0..<2 { _ = await session.perform(Self.write, deadline: .now) }
+        for _ in 0..<2 { _ = await session.perform(Self.write, deadline: .firm(after: .zero)) }
         #expect(laterOperations == ["sync", "get ACL", "set", "set"])
     }
 }

@@ -14,7 +14,7 @@ import _ZooKeeperMutex
     init() throws {
         session = try .connected(over: transport)
         let watch = try session.reserveWatch(on: NodePath("/lock"), by: .get) { _ in }
-        session.submit(.get(try NodePath("/lock"), watch: watch), deadline: .now + Session.testTimeout) { _ in }
+        session.submit(.get(try NodePath("/lock"), watch: watch), deadline: .firm(after: Session.testTimeout)) { _ in }
         session.complete(transport.ids[0], .success(.data([], Stat())))
         session.fired(watch, .deleted)
         transport.requests.withLock { $0 = [] }
@@ -25,7 +25,7 @@ import _ZooKeeperMutex
     private var operations: [String] { transport.requests.withLock { $0.map(\.request.operation) } }
 
     private func submit(_ request: Request = .get(.root, watch: nil)) {
-        session.submit(request, deadline: .now + Session.testTimeout) { [results] in results.append($0) }
+        session.submit(request, deadline: .firm(after: Session.testTimeout)) { [results] in results.append($0) }
     }
 
     private func respond(to index: Int, with failure: ZooKeeperError.Code? = nil) throws {

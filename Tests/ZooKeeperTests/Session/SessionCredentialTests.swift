@@ -14,7 +14,7 @@ import _ZooKeeperMutex
             logger: Logger(label: "test")
         ) { _, _ in }
         let isOverdue = Promise<Void>()
-        session.submit(.exists(.root, watch: nil), deadline: .now + timeout * 2) { _ in isOverdue.resolve(()) }
+        session.submit(.exists(.root, watch: nil), deadline: .firm(after: timeout * 2)) { _ in isOverdue.resolve(()) }
         await isOverdue.value()
         session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         let first = transport.requests.withLock { $0.first?.request }
@@ -31,7 +31,7 @@ import _ZooKeeperMutex
             over: transport, timeout: Session.testTimeout,
             credentials: ["shop", "bank"].map { .digest(user: $0, password: "secret") }, logger: Logger(label: "test")
         ) { _, _ in }
-        let deadline = ContinuousClock.now + Session.testTimeout
+        let deadline = RequestDeadline.firm(after: Session.testTimeout)
         session.submit(.sync(.root), deadline: deadline) { _ in }
         let early = session.core.withLock { $0.parked.map(\.id) }
         transport.submitError.withLock { $0 = TransportError(code: .connectionLost, mayBeExecuted: false) }

@@ -11,7 +11,9 @@ import _ZooKeeperMutex
     private let results = Locked<[RequestResult]>([])
 
     private func submit(_ session: Session) {
-        session.submit(.commit([.delete(NodePath(unchecked: "/a"), version: nil)]), deadline: .now + .seconds(60)) {
+        session.submit(
+            .commit([.delete(NodePath(unchecked: "/a"), version: nil)]), deadline: .firm(after: .seconds(60))
+        ) {
             result in
             self.results.withLock { $0.append(result) }
         }
@@ -77,7 +79,7 @@ import _ZooKeeperMutex
         if ahead == 1 { submit(session) }
         let requestTask = Task {
             await maySend.value()
-            return await session.perform(.get(node, watch: watch), deadline: .now + Session.testTimeout)
+            return await session.perform(.get(node, watch: watch), deadline: .firm(after: Session.testTimeout))
         }
         rejectRequests()
         transport.onRejection.withLock { $0 = { requestTask.cancel() } }

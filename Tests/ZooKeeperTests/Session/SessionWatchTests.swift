@@ -42,7 +42,8 @@ import _ZooKeeperMutex
         let needsRequest = progress == .needsRequest
         if progress == .set { recorder.answer(name)(.success(())) }
         if needsRequest {
-            session.submit(.get(node, watch: id), deadline: .now + timeout, handler: recorder.requestHandler(name))
+            session.submit(
+                .get(node, watch: id), deadline: .firm(after: timeout), handler: recorder.requestHandler(name))
         }
         return needsRequest
     }
@@ -71,7 +72,7 @@ import _ZooKeeperMutex
     private func get(_ session: Session, _ recorder: EventRecorder) throws -> Task<RequestResult, Never> {
         let id = try session.reserveWatch(on: node, by: .get, handler: recorder.handler("requester"))
         let node = node
-        return Task { await session.perform(.get(node, watch: id), deadline: .now + .seconds(60)) }
+        return Task { await session.perform(.get(node, watch: id), deadline: .firm(after: .seconds(60))) }
     }
 
     private func isCancelled(_ result: RequestResult) -> Bool {
@@ -120,7 +121,8 @@ import _ZooKeeperMutex
         // The second subscriber joins after the first has reserved the watch but before it sends its request.
         #expect(try !join(session, recorder, "second"))
         transport.submitError.withLock { $0 = TransportError(code: .invalidArgument, mayBeExecuted: false) }
-        session.submit(.get(node, watch: id), deadline: .now + .seconds(60), handler: recorder.requestHandler("first"))
+        session.submit(
+            .get(node, watch: id), deadline: .firm(after: .seconds(60)), handler: recorder.requestHandler("first"))
         #expect(recorder.newEntries == ["first: invalidArgument", "second: invalidArgument"])
         #expect(hasNoWatches(session))
         session.end(.closed)
@@ -153,7 +155,7 @@ import _ZooKeeperMutex
         let node = node
         let requester = Task {
             withUnsafeCurrentTask { $0?.cancel() }
-            return await session.perform(.get(node, watch: id), deadline: .now + .seconds(60))
+            return await session.perform(.get(node, watch: id), deadline: .firm(after: .seconds(60)))
         }
         #expect(isCancelled(await requester.value))
         #expect(recorder.newEntries == ["second: requestTimedOut"])
@@ -210,7 +212,7 @@ import _ZooKeeperMutex
         let late = Promise<Void>()
         let (id, _) = try session.joinWatch(
             on: parent, child: "node", handler: recorder.handler("first"), onResponse: recorder.answer("first"))
-        session.submit(.get(node, watch: id), deadline: .now + .milliseconds(10)) {
+        session.submit(.get(node, watch: id), deadline: .firm(after: .milliseconds(10))) {
             recorder.requestHandler("first")($0)
             late.resolve(())
         }
@@ -232,7 +234,7 @@ import _ZooKeeperMutex
         let (id, _) = try session.joinWatch(
             on: parent, child: "node", handler: recorder.handler("first"), onResponse: recorder.answer("first"))
         #expect(try !join(session, recorder, "second"))
-        session.submit(.get(node, watch: id), deadline: .now + .milliseconds(10)) {
+        session.submit(.get(node, watch: id), deadline: .firm(after: .milliseconds(10))) {
             recorder.requestHandler("first")($0)
             late.resolve(())
         }

@@ -38,7 +38,8 @@ import ZooKeeperTestKit
         -> RequestTable.Entry
     {
         RequestTable.Entry(
-            completion: .handler(handler), details: .init(deadline: deadline, isWrite: true, isSent: true, watch: nil))
+            completion: .handler(handler),
+            details: .init(deadline: .firm(at: deadline.instant), isWrite: true, isSent: true, watch: nil))
     }
 
     @Test func cancellationBeforeRecordRejectsTheRequest() {
@@ -65,7 +66,7 @@ import ZooKeeperTestKit
         func entry(isSent: Bool) -> RequestTable.Entry {
             RequestTable.Entry(
                 completion: .handler { _ in },
-                details: .init(deadline: .now - .seconds(1), isWrite: false, isSent: isSent, watch: watch))
+                details: .init(deadline: .firm(after: .seconds(-1)), isWrite: false, isSent: isSent, watch: watch))
         }
         let cancelled = table.insert(entry(isSent: true))
         #expect(table.cancel(cancelled) != nil)
@@ -74,8 +75,8 @@ import ZooKeeperTestKit
         #expect(late?.details.watch == watch)
         #expect(late?.completion == nil)
         let overdue = table.insert(entry(isSent: true))
-        #expect(table.removeOverdue(at: .now).count == 1)
-        #expect(table.removeOverdue(at: .now).isEmpty)
+        #expect(table.removeOverdue(at: .now, hasBacklog: false).count == 1)
+        #expect(table.removeOverdue(at: .now, hasBacklog: false).isEmpty)
         #expect(table.remove(overdue)?.details.watch == watch)
         // A request that was never sent gets no response, so its entry is removed immediately.
         let parked = table.insert(entry(isSent: false))
@@ -90,7 +91,7 @@ import ZooKeeperTestKit
         let early = table.insert(entry(deadline: now + .seconds(1)))
         let reserved = table.reserve()
         #expect(table.earliestDeadline == now - .seconds(1))
-        #expect(table.removeOverdue(at: now).count == 1)
+        #expect(table.removeOverdue(at: now, hasBacklog: false).count == 1)
         #expect(table.remove(late) == nil)
         #expect(table.earliestDeadline == now + .seconds(1))
         #expect(table.remove(early) != nil)

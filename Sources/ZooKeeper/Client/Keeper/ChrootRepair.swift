@@ -45,7 +45,9 @@ final class ChrootRepair: Sendable {
             .chrootMissing, operation: "connect", path: directory.chroot, detail: chrootMissing.detail)
         // A client that connects in the background has no caller for this error.
         client.logger.report(.error, "the client's chroot does not exist", metadata: ["zookeeper.error": "\(error)"])
-        if wasFound { session.ensureExists(.root, data: [], acl: [.open], deadline: .now + session.timeout) { _ in } }
+        if wasFound {
+            session.ensureExists(.root, data: [], acl: [.open], deadline: .firm(after: session.timeout)) { _ in }
+        }
         return error
     }
 

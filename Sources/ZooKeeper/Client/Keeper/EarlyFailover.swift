@@ -103,7 +103,7 @@ final class EarlyFailover: Sendable {
     /// A follower can open a local session and respond to reads without a quorum, so only a transaction is evidence. The
     /// leader commits it even if its check fails.
     private func commit(on probe: Session, _ number: Int) {
-        probe.submit(.emptyWrite, deadline: .now + probe.timeout) { [weak self] result in
+        probe.submit(.emptyWrite, deadline: .firm(after: probe.timeout)) { [weak self] result in
             self?.record(forProbe: number) { result.isResponse ? $0.recordCommit(at: .now) : $0.recordProbeFailure() }
         }
     }

@@ -30,7 +30,7 @@ final class MemberWatch: Sendable {
         }
         let previous = state.withLock { exchange(&$0.watch, with: watch.map { (session.reference, $0) }) }
         if let previous { previous.owner.session?.unsubscribe(from: previous.id) }
-        session.submit(.get(path, watch: watch), deadline: .now + session.timeout) { [self] result in
+        session.submit(.get(path, watch: watch), deadline: .firm(after: session.timeout)) { [self] result in
             switch result {
             // A standalone server has no configuration.
             case .success(.data(let data, _)) where !data.isEmpty:

@@ -68,7 +68,7 @@ final class RejectionProbe: Sendable {
     /// Sends a request on the probe, because any service can accept a connection. Retries if the server is too busy.
     private func verifyProbe(_ probe: Session, _ connection: UInt64, for session: Session, _ epoch: UInt64) {
         guard probe.isConnected(epoch: connection) else { return }
-        probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { [weak self] result in
+        probe.submit(.exists(.root, watch: nil), deadline: .firm(after: probe.timeout)) { [weak self] result in
             guard let self else { return }
             if result.isResponse { return expireIfStillRejected(session, epoch, with: probe, connection) }
             TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self] in
@@ -128,7 +128,7 @@ final class RejectionProbe: Sendable {
                         }
                     })
             else { return }
-            probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { _ in probe.end(.closed) }
+            probe.submit(.exists(.root, watch: nil), deadline: .firm(after: probe.timeout)) { _ in probe.end(.closed) }
         }
     }
 }

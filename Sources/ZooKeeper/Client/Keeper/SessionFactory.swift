@@ -88,7 +88,7 @@ final class SessionFactory: Sendable {
             case .connected where credentials.isEmpty: takeover.end(.closed)
             case .connected:
                 // Servers that require authentication reject a close that precedes the credentials. This request follows them.
-                takeover.submit(.exists(.root, watch: nil), deadline: .now + takeover.timeout) { _ in
+                takeover.submit(.exists(.root, watch: nil), deadline: .firm(after: takeover.timeout)) { _ in
                     takeover.end(.closed)
                 }
             case .ended(let code): onEnd?(code)

@@ -273,7 +273,7 @@ final class SessionKeeper: Sendable {
         let epoch = session.epoch
         // An unresponsive connection is closed within the session timeout, so use that as the deadline instead of the
         // configured request timeout.
-        session.submit(.exists(.root, watch: nil), deadline: .now + session.timeout) { [weak self] result in
+        session.submit(.exists(.root, watch: nil), deadline: .firm(after: session.timeout)) { [weak self] result in
             guard let self else { return }
             switch result {
             case .success: chroot.recordFound()

@@ -34,7 +34,9 @@ extension SessionKeeper {
     {
         while true {
             let session = try await session(operation, until: deadline)
-            guard case .failure(let failure) = await session.perform(.exists(.root, watch: nil), deadline: deadline),
+            guard
+                case .failure(let failure) = await session.perform(
+                    .exists(.root, watch: nil), deadline: .firm(at: deadline)),
                 failure.code != .noNode, failure.code != .notAuthorized
             else { return session.targetsFromCurrentServer }
             let error = failure.error(operation: operation, path: nil)

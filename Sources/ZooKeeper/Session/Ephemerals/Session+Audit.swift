@@ -32,7 +32,7 @@ extension Session {
         let start = Uptime.now
         var freed = 0
         // After a write has completed, every earlier write has too, unless a stalled server forwards it late.
-        if await perform(.emptyWrite, deadline: .now + timeout).isResponse {
+        if await perform(.emptyWrite, deadline: .firm(after: timeout)).isResponse {
             let missing = await notOwned(snapshot.paths)
             freed = core.withLock { core in
                 let before = core.ephemerals.bytes
@@ -54,7 +54,7 @@ extension Session {
     private func findSequentialNodes(withPrefix prefix: NodePath, _ snapshot: EphemeralLedger.Snapshot) async {
         guard let parent = prefix.parent else { return }
         var candidates: [NodePath] = []
-        switch await perform(.children(parent, watch: nil), deadline: .now + timeout) {
+        switch await perform(.children(parent, watch: nil), deadline: .firm(after: timeout)) {
         case .success(.children(let names, _)):
             candidates = names.filter { $0.utf8.starts(with: prefix.name.utf8) }.map(parent.appending(unchecked:))
         case .failure(let failure) where failure.code == .noNode: break
@@ -72,7 +72,7 @@ extension Session {
             guard connectionStatus == .connected else { break }
             let reads = paths[first...].prefix(Self.maximumConcurrentAuditReads).map { ($0, Promise<RequestResult>()) }
             for (path, read) in reads {
-                submit(.exists(path, watch: nil), deadline: .now + timeout) { read.resolve($0) }
+                submit(.exists(path, watch: nil), deadline: .firm(after: timeout)) { read.resolve($0) }
             }
             for (path, read) in reads {
                 switch await read.value() {

@@ -23,7 +23,7 @@ extension Session {
     /// - Parameter ticket: An admitted call whose reservation is used first. Beyond that reservation, the request
     ///   leaves as much room for nested calls as the call itself had to.
     package func submitCounted(
-        _ request: Request, ticket: UInt64? = nil, deadline: ContinuousClock.Instant, owner: (any RequestOwner)? = nil,
+        _ request: Request, ticket: UInt64? = nil, deadline: RequestDeadline, owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         switch beginChange(request, ticket: ticket) {
@@ -40,14 +40,14 @@ extension Session {
 
     /// Sends a request like ``perform(_:deadline:isUnrepeatable:)``, and counts its ephemeral znodes. If there is no room for them,
     /// first checks whether other clients have deleted some of the counted znodes.
-    func performCounted(_ request: Request, deadline: ContinuousClock.Instant, isUnrepeatable: Bool) async
+    func performCounted(_ request: Request, deadline: RequestDeadline, isUnrepeatable: Bool) async
         -> RequestResult
     {
         var attempt = beginChange(request, ticket: nil)
         if case .failure = attempt {
             let audited = Promise<Void>()
             auditIfDue { audited.resolve(()) }
-            let timer = TimerThread.shared.schedule(at: deadline) { audited.resolve(()) }
+            let timer = TimerThread.shared.schedule(atUptime: deadline.due) { audited.resolve(()) }
             defer { TimerThread.shared.cancel(timer) }
             guard await audited.valueUnlessCancelled() != nil else { return .failure(RequestFailure(.cancelled)) }
             attempt = beginChange(request, ticket: nil)

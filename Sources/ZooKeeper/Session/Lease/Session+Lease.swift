@@ -137,7 +137,7 @@ extension Session {
             return request
         }
         switch request {
-        case .read: submit(.exists(.root, watch: nil), deadline: .now + timeout) { _ in }
+        case .read: submit(.exists(.root, watch: nil), deadline: .firm(after: timeout)) { _ in }
         case .heartbeat(let nodes, let unreadable):
             sendHeartbeat(for: nodes)
             if let unreadable { checkExistence(of: unreadable) }

@@ -36,7 +36,7 @@ struct PathReplacement: Sendable {
         let holders = [lease, pathLease].compactMap { $0?.holder }
         for holder in holders { holder.withHoldState { $0.expectsDeletion = true } }
         do throws(LockError) {
-            try await commit(plan)
+            try await ZooKeeperClient.keepingPlace { () async throws(LockError) in try await commit(plan) }
         } catch {
             for holder in holders {
                 holder.withHoldState { $0.expectsDeletion = false }

@@ -67,8 +67,9 @@ extension Contender: LeaseHolder {
         while true {
             let nodes = nodes
             // While the client is disconnected, the lease can expire long before the request times out.
+            let limit = min(deadline, max(validUntil, .now))
             let result = await session.perform(
-                .commit(nodes.map { .check($0, version: nil) }), deadline: min(deadline, max(validUntil, .now)))
+                .commit(nodes.map { .check($0, version: nil) }), deadline: .firm(at: limit))
             guard case .failure(let failure) = result else { return result }
             if failure.code == .noNode {
                 driver.reportMissingNode(nodes[failure.failedOperation ?? 0])

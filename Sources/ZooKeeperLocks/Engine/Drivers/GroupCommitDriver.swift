@@ -51,7 +51,9 @@ final class GroupCommitDriver: Sendable {
     }
 
     private func send(_ member: Member, in session: Session) {
-        session.submit(member.write.request, deadline: .now + member.context.timeout, owner: member.context.owner) {
+        session.submit(
+            member.write.request, deadline: .keepingPlace(after: member.context.timeout), owner: member.context.owner
+        ) {
             [self] result in
             if let next = machine.withLock({ $0.completeRequest() }) { send(next, in: session) }
             member.context.handler(member.write.outcome(of: result))
@@ -78,7 +80,7 @@ final class GroupCommitDriver: Sendable {
 
     private func sendTransaction(_ group: [Member], in session: Session) {
         let writes = group.map(\.write)
-        let deadline = ContinuousClock.now + group[0].context.timeout
+        let deadline = RequestDeadline.keepingPlace(after: group[0].context.timeout)
         session.submit(QueueWrite.transaction(writes), deadline: deadline, owner: GroupOwner(group)) { [self] result in
             let (resolution, next) = machine.withLock { $0.completeTransaction(writes, result) }
             if case .resendSeparately = resolution {

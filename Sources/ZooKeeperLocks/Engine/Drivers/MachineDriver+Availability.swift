@@ -55,6 +55,8 @@ extension MachineDriver {
         }
         @Sendable func send(_ query: AvailabilityCheck.Query) {
             guard case .list(let queue) = query else {
+                // The call has no place in the admission window once it ends, so nothing would limit these requests.
+                let deadline = RequestDeadline.firm(after: client.configuration.requestTimeout)
                 return session.submit(initial.request(for: query), deadline: deadline) { result in
                     let expiry = Uptime.now + session.timeout
                     step { $0.handle(result, of: query, &$1, until: expiry) }

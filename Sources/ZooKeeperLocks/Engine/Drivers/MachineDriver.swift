@@ -45,8 +45,8 @@ extension MachineDriver {
 
     var client: ZooKeeperClient { lockQueue.client }
     var configuration: QueueConfiguration { lockQueue.configuration }
-    /// The deadline for a request that is sent now.
-    var deadline: ContinuousClock.Instant { .now + client.configuration.requestTimeout }
+    /// The deadline for a request that is sent now. The admission of calls limits the number of such requests.
+    var deadline: RequestDeadline { .keepingPlace(after: client.configuration.requestTimeout) }
 
     func pathHash(ofQueue queue: Int) -> Int { path(ofQueue: queue).hashValue }
 }

@@ -59,7 +59,7 @@ struct ClaimRemoval: Sendable {
     }
 
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {
-        let deadline = session.cleanupDeadline(after: requestTimeout)
+        let deadline = RequestDeadline.keepingPlace(after: requestTimeout)
         session.submitCounted(.commit(operations), deadline: deadline) { result in
             if case .failure(let failure) = result { return handleFailure(failure, operations, done) }
             if operations.count == 1 { removeOrphanedClaim(done) } else { done() }
@@ -109,7 +109,7 @@ extension ClaimRemoval {
     /// therefore requires a version that the other claim cannot have: a claim starts at version 0, and each of our lost
     /// writes can raise it by one.
     private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {
-        let deadline = session.cleanupDeadline(after: requestTimeout)
+        let deadline = RequestDeadline.keepingPlace(after: requestTimeout)
         @Sendable func ended(_ result: RequestResult, retry: ClaimRemoval) {
             guard case .failure(let failure) = result, failure.mayBeRetried else {
                 return done()

@@ -125,7 +125,7 @@ final class ClaimRun: RequestOwner {
             core.withLock { $0.round.recordListing(held) }
             return advance()
         }
-        session.submit(.children(form.claims(recipe.path), watch: nil), deadline: deadline, owner: self) {
+        session.submit(.children(form.claims(recipe.path), watch: nil), deadline: .firm(at: deadline), owner: self) {
             [self] result in
             guard case .success(.children(let names, _)) = result else { return list(forms.dropLast(), held: held) }
             list(forms.dropLast(), held: held + (form == .plain ? names : form.items(named: names).map(\.id)))
@@ -147,7 +147,7 @@ final class ClaimRun: RequestOwner {
         case .check: request = .commit([.check(paths.marker, version: nil)])
         case .createParents: return createParents(index)
         }
-        session.submitCounted(request, ticket: ticket, deadline: deadline, owner: self) { [self] in
+        session.submitCounted(request, ticket: ticket, deadline: .firm(at: deadline), owner: self) { [self] in
             handle(Self.response($0), index)
         }
     }
@@ -156,10 +156,10 @@ final class ClaimRun: RequestOwner {
         let path = recipe.path
         let acl = recipe.options.acl
         let form = items[index].form
-        session.ensureExists(form.claims(path), data: [], acl: acl, from: path, deadline: deadline) {
+        session.ensureExists(form.claims(path), data: [], acl: acl, from: path, deadline: .firm(at: deadline)) {
             [self] result in
             if case .failure(let failure) = result { return handle(.failed(failure), index) }
-            session.ensureExists(form.records(path), data: [], acl: acl, from: path, deadline: deadline) {
+            session.ensureExists(form.records(path), data: [], acl: acl, from: path, deadline: .firm(at: deadline)) {
                 [self] result in
                 if case .failure(let failure) = result { return handle(.failed(failure), index) }
                 handle(.done, index)
@@ -291,6 +291,6 @@ final class ClaimRun: RequestOwner {
     /// Runs `body` after the responses to all earlier requests have arrived. This relies on responses arriving in
     /// request order.
     private func afterPendingResponses(_ body: @escaping @Sendable () -> Void) {
-        session.submit(.exists(recipe.path, watch: nil), deadline: .now + .milliseconds(500)) { _ in body() }
+        session.submit(.exists(recipe.path, watch: nil), deadline: .firm(after: .milliseconds(500))) { _ in body() }
     }
 }

@@ -50,7 +50,7 @@ extension ClaimedBatch {
             if case .ended(let code) = session.connectionStatus { return RequestFailure(code) }
             postponeCollection()
             session.reconnectIfLeaseIsStuck()
-            let limit = min(deadline, .now + session.timeout)
+            let limit = RequestDeadline.keepingPlace(after: session.timeout).limited(by: deadline)
             let result = await session.perform(.commit([.check(first.paths.marker, version: nil)]), deadline: limit)
             if case .failure(let failure) = result, !failure.code.isTransient || .now >= deadline { return failure }
             if session.leaseValidity.isValid(at: .now) { break }

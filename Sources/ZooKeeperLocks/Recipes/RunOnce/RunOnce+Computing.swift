@@ -82,7 +82,8 @@ extension RunOnce {
                 if options.failure == .share, !Task.isCancelled, lease.isHeld, !error.isCancellation {
                     // If publishing fails, the waiters compute the result themselves. Either way, rethrow the original
                     // error.
-                    _ = try? await publish(.failure(Self.description(of: error)), replacing: snapshot, lease)
+                    let failure = RunOnceRecord.Kind.failure(Self.description(of: error))
+                    _ = await ZooKeeperClient.keepingPlace { try? await publish(failure, replacing: snapshot, lease) }
                 }
                 throw error
             }

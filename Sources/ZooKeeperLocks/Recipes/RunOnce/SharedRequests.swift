@@ -9,45 +9,75 @@ final class SharedRequests<Value: Sendable>: Sendable {
     typealias Request = @Sendable () async throws(ZooKeeperError) -> Value
     private typealias Wait = PlainWait<Result<Value, ZooKeeperError>>
 
+    private struct Call: Sendable {
+        let wait: Wait = Wait()
+        let keepsPlace: Bool = ZooKeeperClient.keepsPlace
+        /// Resolves if the call stops waiting.
+        let hasLeft: Promise<Void> = Promise()
+    }
+
     /// The calls that wait for the next request, for each path that has one in flight.
-    private let waiting = Locked<[NodePath: [Wait]]>([:])
+    private let waiting = Locked<[NodePath: [Call]]>([:])
 
     func perform(_ operation: String, on path: NodePath, with client: ZooKeeperClient, _ request: @escaping Request)
         async throws(ZooKeeperError) -> Value
     {
-        let wait = Wait()
+        let call = Call()
         let isFirst = waiting.withLock { waiting in
-            guard waiting[path]?.append(wait) == nil else { return false }
+            guard waiting[path]?.append(call) == nil else { return false }
             waiting[path] = []
             return true
         }
         if isFirst {
-            defer { sendNext(request, for: path) }
+            defer { sendNext(request, for: path, with: client) }
             return try await request()
         }
-        let limit = ContinuousClock.now + client.configuration.requestTimeout
-        wait.start(until: Uptime(min(ZooKeeperClient.deadline ?? limit, limit))) { reason in
+        call.wait.start(until: Self.endOfWait(for: call, on: client).map(Uptime.init)) { reason in
             let error =
                 reason != .timedOut
                 ? ZooKeeperError(.cancelled, operation: operation, path: path)
                 : Timeout(path: path).requestError(operation, of: client)
-            wait.finish(.failure(error))
+            call.wait.finish(.failure(error))
+            call.hasLeft.resolve(())
         }
-        return try await wait.outcome().get()
+        return try await call.wait.outcome().get()
     }
 
-    private func sendNext(_ request: @escaping Request, for path: NodePath) {
+    /// A call that keeps its place leaves the request timeout to the shared request, whose error it receives.
+    private static func endOfWait(for call: Call, on client: ZooKeeperClient) -> ContinuousClock.Instant? {
+        if call.keepsPlace { return ZooKeeperClient.deadline }
+        let limit = ContinuousClock.now + client.configuration.requestTimeout
+        return min(ZooKeeperClient.deadline ?? limit, limit)
+    }
+
+    private func sendNext(_ request: @escaping Request, for path: NodePath, with client: ZooKeeperClient) {
         let calls = waiting.withLock { waiting in
-            let calls = waiting[path, default: []].filter { $0.interruption == nil }
+            let calls = waiting[path, default: []].filter { $0.wait.interruption == nil }
             waiting[path] = calls.isEmpty ? nil : []
             return calls
         }
         guard !calls.isEmpty else { return }
         // No single call's deadline or cancellation may end the request.
         Task.detached { [self] in
-            let result = await Result(awaiting: request)
-            sendNext(request, for: path)
-            for call in calls { call.finish(result) }
+            let result = await Self.result(of: request, for: calls, with: client)
+            sendNext(request, for: path, with: client)
+            for call in calls { call.wait.finish(result) }
         }
+    }
+
+    /// Performs the shared request. If it keeps its place in a backlog, it does so only until all calls have left.
+    private static func result(of request: @escaping Request, for calls: [Call], with client: ZooKeeperClient) async
+        -> Result<Value, ZooKeeperError>
+    {
+        let keepsPlace = calls.contains(where: \.keepsPlace) && client.currentSession?.hasRequestBacklog == true
+        guard keepsPlace else { return await Result(awaiting: request) }
+
+        let response = Task { await ZooKeeperClient.keepingPlace { await Result(awaiting: request) } }
+        let monitor = Task {
+            for call in calls { _ = await call.hasLeft.valueUnlessCancelled() }
+            response.cancel()
+        }
+        defer { monitor.cancel() }
+        return await response.value
     }
 }

@@ -100,7 +100,7 @@ actor ConformanceRun {
                     }
                 }
             }
-            session.submit(request.request(watch), deadline: .now + .seconds(20)) { result in
+            session.submit(request.request(watch), deadline: .firm(after: .seconds(20))) { result in
                 observations.append(.response(step: step, result))
                 continuation.yield()
             }

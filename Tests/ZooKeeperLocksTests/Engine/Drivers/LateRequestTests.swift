@@ -17,7 +17,7 @@ import Testing
             let session = try #require(await current.value())
             var count = 0
             for request in requests.all {
-                if case .success = await session.perform(request, deadline: .now + .seconds(600)) { count += 1 }
+                if case .success = await session.perform(request, deadline: .firm(after: .seconds(600))) { count += 1 }
             }
             return count
         }
@@ -134,7 +134,7 @@ import Testing
                     guard request.path == path else { return .forward }
                     requests.append(request)
                     if requests.all.count == 4 {
-                        forwarder.submit(requests.all[1], deadline: .now + .seconds(600)) { _ in }
+                        forwarder.submit(requests.all[1], deadline: .firm(after: .seconds(600))) { _ in }
                     }
                     return requests.all.count == 2 ? .lose : .forward
                 }

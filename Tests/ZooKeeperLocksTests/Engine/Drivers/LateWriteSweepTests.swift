@@ -74,7 +74,7 @@ import _ZooKeeperMutex
                     return state.isDelivered ? nil : state.lost
                 }
                 guard let lost else { return }
-                session.submit(lost, deadline: .now + .seconds(600)) { _ in
+                session.submit(lost, deadline: .firm(after: .seconds(600))) { _ in
                     Task {
                         await ensemble.reconnect(client)
                         reconnected.resolve(())

@@ -71,7 +71,8 @@ import _ZooKeeperMutex
     @Test func verificationOfAnEndedCallIsNotSent() async throws {
         final class Ended: RequestOwner { let hasEnded = true }
         try await InterceptedEnsemble().with { client, interceptor in
-            let (session, deadline) = (try #require(client.currentSession), ContinuousClock.now + .seconds(600))
+            let session = try #require(client.currentSession)
+            let deadline = RequestDeadline.firm(after: .seconds(600))
             interceptor.setRule { _ in .pause }
             session.services.verifications.verify(
                 [try NodePath("/ended")], in: session, deadline: deadline, owner: Ended()

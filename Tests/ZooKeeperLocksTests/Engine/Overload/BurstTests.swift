@@ -72,7 +72,8 @@ import ZooKeeper
             let nodes = (0..<40).map { NodePath(unchecked: $0 == 20 ? "/locks/missing" : "/locks/\($0)") }
             let failures = Recorder<NodePath>()
             for node in nodes {
-                session.services.verifications.verify([node], in: session, deadline: .now + .seconds(600)) { result in
+                session.services.verifications.verify([node], in: session, deadline: .firm(after: .seconds(600))) {
+                    result in
                     if case .failure(let failure) = result, failure.code == .noNode, failure.failedOperation == 0 {
                         failures.append(node)
                     }

@@ -12,7 +12,7 @@ import _ZooKeeperMutex
     private func reachLimit(of session: Session, _ link: InterceptedEnsemble.Interceptor) {
         link.setRule { _ in .pause }
         let write = Request.set(.root, data: [UInt8](repeating: 0, count: 900_000), version: 7)
-        for _ in 0..<3 { session.submit(write, deadline: .now + .seconds(600)) { _ in } }
+        for _ in 0..<3 { session.submit(write, deadline: .firm(after: .seconds(600))) { _ in } }
     }
 
     /// After a timeout, it would start again behind all other requests, and might never be sent.
@@ -39,7 +39,7 @@ import _ZooKeeperMutex
             let id = try #require(parkedWrite())
             let waitsTomorrow = session.core.withLock { core in
                 var requests = core.requests
-                _ = requests.removeOverdue(at: .now + .seconds(86_400))
+                _ = requests.removeOverdue(at: .now + .seconds(86_400), hasBacklog: core.hasRequestBacklog)
                 return requests.contains(id)
             }
             #expect(waitsTomorrow)

@@ -11,7 +11,7 @@ import _ZooKeeperMutex
     /// Submits four writes, of which three reach the limit.
     private func submitBurst(to session: Session) {
         let write = Request.set(.root, data: [UInt8](repeating: 0, count: 900_000), version: 1)
-        for _ in 0..<4 { session.submit(write, deadline: .now + .seconds(600)) { _ in } }
+        for _ in 0..<4 { session.submit(write, deadline: .firm(after: .seconds(600))) { _ in } }
     }
 
     @Test func limitedNumberOfChecksPassTheParkedRequests() async throws {
@@ -41,7 +41,7 @@ import _ZooKeeperMutex
 
             let later = Uptime.now + configuration.sessionTimeout * 2
             let isStillAwaited = session.core.withLock { core in
-                core.requests.hasRequest { $0.hasPassedParkedRequests && $0.deadline > later }
+                core.requests.hasRequest { $0.hasPassedParkedRequests && $0.deadline.due > later }
             }
             #expect(isStillAwaited)
             requests.resume()

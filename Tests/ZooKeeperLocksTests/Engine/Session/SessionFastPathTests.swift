@@ -12,7 +12,8 @@ import _ZooKeeperMutex
     private func createAndDelete(_ number: Int32, at path: NodePath, _ session: Session) -> Bool {
         let isFirst = session.services.fastPaths.recordCreate(sequence: number, through: number, in: path)
         session.services.fastPaths.recordDeleteSent(sequence: number, in: path)
-        session.services.fastPaths.recordDelete(sequence: number, in: path, of: session, deadline: .now + .seconds(60))
+        session.services.fastPaths.recordDelete(
+            sequence: number, in: path, of: session, deadline: .firm(after: .seconds(60)))
         return isFirst
     }
 

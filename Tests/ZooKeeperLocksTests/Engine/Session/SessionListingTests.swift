@@ -40,7 +40,9 @@ import _ZooKeeperMutex
         let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
         list(session, recorder, "first")
-        session.submit(.create(path, data: [], mode: .persistent, acl: [.open]), deadline: .now + .seconds(60)) { _ in }
+        session.submit(.create(path, data: [], mode: .persistent, acl: [.open]), deadline: .firm(after: .seconds(60))) {
+            _ in
+        }
         for name in ["second", "third"] { list(session, recorder, name) }
         list(session, recorder, "joining", joining: true)
         try #require(transport.areListings == [true, false])
@@ -93,7 +95,7 @@ import _ZooKeeperMutex
         let leave: @Sendable () -> Void = { [path] in
             session.services.listings.list(
                 path, in: session, within: .seconds(60), joining: true, handler: recorder.handler("joining"))
-            session.submit(.delete(path, version: nil), deadline: .now + .seconds(60)) { _ in }
+            session.submit(.delete(path, version: nil), deadline: .firm(after: .seconds(60))) { _ in }
         }
         transport.beforeNextRequest.withLock { $0 = leave }
         list(session, recorder, "first")
@@ -168,7 +170,7 @@ import _ZooKeeperMutex
                         let seen = Promise<Bool>()
                         session.submit(
                             .create(path.appending(unchecked: name), data: [], mode: .ephemeral, acl: [.open]),
-                            deadline: .now + .seconds(60)
+                            deadline: .firm(after: .seconds(60))
                         ) { _ in }
                         session.services.listings.list(path, in: session, within: .seconds(60)) {
                             seen.resolve((try? $0.get())?.names.contains(name) ?? false)

@@ -125,7 +125,8 @@ import _ZooKeeperMutex
             let stat = try await client.exists(path)
             try await client.lock(path).withLock { _ in }
             let (session, result) = (try #require(client.keeper.currentSession), Promise<ZooKeeperError.Code?>())
-            session.services.keys.deleteIfEmpty(path, matching: stat, in: session, deadline: .now + .seconds(60)) {
+            session.services.keys.deleteIfEmpty(path, matching: stat, in: session, deadline: .firm(after: .seconds(60)))
+            {
                 result.resolve($0)
             }
             #expect(await result.value() == .notEmpty)

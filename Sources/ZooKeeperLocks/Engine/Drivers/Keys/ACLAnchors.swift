@@ -27,7 +27,7 @@ final class ACLAnchors: Sendable {
         let parent: NodePath
         let acl: [ACL]
         let session: Session
-        let deadline: ContinuousClock.Instant
+        let deadline: RequestDeadline
         let finish: @Sendable (RequestFailure?) -> Void
     }
 
@@ -45,7 +45,7 @@ final class ACLAnchors: Sendable {
         case true?: break
         }
         let (observer, _) = session.observe(delaysShutdown: true) { _ in }
-        let deadline = ContinuousClock.now + client.configuration.requestTimeout
+        let deadline = RequestDeadline.firm(after: client.configuration.requestTimeout)
         let attempt = Attempt(parent: parent, acl: acl, session: session, deadline: deadline) { [self] failure in
             defer { session.removeObserver(observer) }
             guard let failure else { return }

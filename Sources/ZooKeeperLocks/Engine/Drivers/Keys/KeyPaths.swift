@@ -51,14 +51,14 @@ final class KeyPaths: Sendable {
     private final class CleanupRun: Sendable {
         let session: Session
         let client: ZooKeeperClient
-        let deadline: ContinuousClock.Instant
+        let deadline: RequestDeadline
         private let observer: Session.ObserverID
         private let pendingCount = Locked(1)
 
         init(_ session: Session, _ client: ZooKeeperClient) {
             self.session = session
             self.client = client
-            deadline = .now + client.configuration.requestTimeout
+            deadline = .firm(after: client.configuration.requestTimeout)
             observer = session.observe(delaysShutdown: true) { _ in }.0
         }
 
@@ -127,7 +127,7 @@ final class KeyPaths: Sendable {
     ///   - stat: If set, the path must not have been used since it had this `Stat`.
     ///   - completion: Receives `nil` if the path was deleted, and otherwise the reason why it was not.
     func deleteIfEmpty(
-        _ path: NodePath, matching stat: Stat? = nil, in session: Session, deadline: ContinuousClock.Instant,
+        _ path: NodePath, matching stat: Stat? = nil, in session: Session, deadline: RequestDeadline,
         isRetry: Bool = false,
         completion: @escaping @Sendable (ZooKeeperError.Code?) -> Void
     ) {

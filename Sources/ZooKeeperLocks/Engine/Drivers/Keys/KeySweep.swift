@@ -42,7 +42,7 @@ final class KeySweep: Sendable {
     }
 
     private var keys: KeyPaths { session.services.keys }
-    private var deadline: ContinuousClock.Instant { .now + requestTimeout }
+    private var deadline: RequestDeadline { .firm(after: requestTimeout) }
 
     func start() {
         // A process that takes one lock and exits should sweep too. A shutdown limits how long it waits for this.

@@ -71,7 +71,7 @@ extension MachineDriver {
         for path in paths {
             session.abandonCreate(of: path.appending(unchecked: prefix)) { _ in
                 guard isKey else { return }
-                session.services.keys.deleteIfEmpty(path, in: session, deadline: .now + session.timeout) { _ in }
+                session.services.keys.deleteIfEmpty(path, in: session, deadline: .firm(after: session.timeout)) { _ in }
             }
         }
     }

@@ -22,7 +22,7 @@ final class PathPins: Sendable {
         self.session = session
     }
 
-    private var deadline: ContinuousClock.Instant { .now + lockQueue.client.configuration.requestTimeout }
+    private var deadline: RequestDeadline { .keepingPlace(after: lockQueue.client.configuration.requestTimeout) }
 
     /// Pins a path that existed a moment ago, and then calls `completion`. It reports only a lack of room. After any
     /// other failure, the entry transaction either succeeds without the pin or reports the cause itself.

@@ -97,7 +97,7 @@ final class FastPaths: Sendable {
     }
 
     /// Records that the child has been deleted and that it existed until that deletion.
-    func recordDelete(sequence last: Int32, in path: NodePath, of session: Session, deadline: ContinuousClock.Instant) {
+    func recordDelete(sequence last: Int32, in path: NodePath, of session: Session, deadline: RequestDeadline) {
         let attempt = state.withLock { state -> Int? in
             let isBelowLimit = state.watched < State.maximumWatched
             return state.change(path) { entry in
@@ -109,8 +109,7 @@ final class FastPaths: Sendable {
         if let attempt { watchParent(path, attempt, session, deadline) }
     }
 
-    private func watchParent(_ path: NodePath, _ attempt: Int, _ session: Session, _ deadline: ContinuousClock.Instant)
-    {
+    private func watchParent(_ path: NodePath, _ attempt: Int, _ session: Session, _ deadline: RequestDeadline) {
         let watch = try? session.reserveWatch(on: path, by: .get) { [self] _ in stopWatching(path, attempt) }
         state.withLock { state in
             state.watched += 1

@@ -71,7 +71,7 @@ final class LeftoverNodesDriver: Sendable {
             guard let session else { continue }
             switch action {
             case .send(let query):
-                session.submitCounted(query.request, deadline: session.cleanupDeadline(after: session.timeout)) {
+                session.submitCounted(query.request, deadline: .keepingPlace(after: session.timeout)) {
                     [self] in
                     post(.response(query, $0))
                 }

@@ -176,7 +176,7 @@ extension Session {
     fileprivate func submitAll(_ requests: [Request], handler: @escaping @Sendable ([RequestResult]) -> Void) {
         let results = Locked([RequestResult?](repeating: nil, count: requests.count))
         for (index, request) in requests.enumerated() {
-            submitCounted(request, deadline: .now + timeout) { result in
+            submitCounted(request, deadline: .keepingPlace(after: timeout)) { result in
                 let known = results.withLock { results in
                     results[index] = result
                     return results.compactMap { $0 }

@@ -51,7 +51,7 @@ final class PermitPolling: Sendable {
     private func check(_ queue: LockQueue, changedSince known: Int64?, in session: Session) {
         let services = session.services
         let limit = queue.client.configuration.requestTimeout
-        session.submit(.exists(queue.path, watch: nil), deadline: .now + limit) { [self] result in
+        session.submit(.exists(queue.path, watch: nil), deadline: .firm(after: limit)) { [self] result in
             guard case .success(.stat(let stat)) = result, stat.pzxid != known else { return }
             services.listings.list(queue.path, in: session, within: limit) { [self] result in
                 guard case .success(let children) = result else { return }

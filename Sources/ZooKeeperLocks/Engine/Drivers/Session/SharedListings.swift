@@ -77,7 +77,9 @@ final class SharedListings: Sendable {
         }
         if isFirst { list(path, in: session, within: timeout, for: handler, and: []) }
         if isSeparate {
-            session.submit(.children(path, watch: nil), deadline: .now + timeout) { handler($0.childList) }
+            session.submit(.children(path, watch: nil), deadline: .keepingPlace(after: timeout)) {
+                handler($0.childList)
+            }
         }
     }
 
@@ -86,7 +88,7 @@ final class SharedListings: Sendable {
         _ path: NodePath, in session: Session, within timeout: Duration, for first: @escaping Handler,
         and others: [Handler]
     ) {
-        session.submit(.children(path, watch: nil), deadline: .now + timeout) { [self] result in
+        session.submit(.children(path, watch: nil), deadline: .keepingPlace(after: timeout)) { [self] result in
             let listing = state.withLock { state in
                 let listing = state.listings.change(path) { known in
                     let listing = known ?? Listing()

@@ -8,7 +8,7 @@ import _ZooKeeperMutex
 final class SharedVerifications: Sendable {
     private struct Verification: Sendable {
         var nodes: [NodePath]
-        var deadline: ContinuousClock.Instant
+        var deadline: RequestDeadline
         var owner: (any RequestOwner)?
         var handler: @Sendable (RequestResult) -> Void
     }
@@ -30,7 +30,7 @@ final class SharedVerifications: Sendable {
     /// One such write is in flight at a time, and the calls that arrive meanwhile share the next one. `handler` receives
     /// the result that a transaction of its own would have had, unless `owner` ends before the write is sent.
     func verify(
-        _ nodes: [NodePath], in session: Session, deadline: ContinuousClock.Instant, owner: (any RequestOwner)? = nil,
+        _ nodes: [NodePath], in session: Session, deadline: RequestDeadline, owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         let isFirst = state.withLock { state in
@@ -54,7 +54,7 @@ final class SharedVerifications: Sendable {
             state.isInFlight = count > 0
             return Array(state.waiting.prefix(count))
         }
-        guard let deadline = members.map(\.deadline).max() else { return }
+        guard let deadline = members.map(\.deadline).max(by: { $0.due < $1.due }) else { return }
         // The znodes of ended calls are being deleted, and each would fail one transaction.
         members.removeAll { member in
             guard member.owner?.hasEnded == true else { return false }

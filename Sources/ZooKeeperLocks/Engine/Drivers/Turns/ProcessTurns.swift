@@ -240,7 +240,7 @@ final class ProcessTurns: Sendable {
                 return false
             }
             if isNoLongerHeld { return session.unsubscribe(from: id) }
-            let deadline = ContinuousClock.now + lockQueue.client.configuration.requestTimeout
+            let deadline = RequestDeadline.firm(after: lockQueue.client.configuration.requestTimeout)
             session.submit(.children(path, watch: id), deadline: deadline) { [self] result in
                 guard case .success(.children(let names, _)) = result else {
                     return step { $0.machine.listingFailed(node) }

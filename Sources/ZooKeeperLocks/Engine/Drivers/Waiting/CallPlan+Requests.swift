@@ -32,7 +32,9 @@ extension CallPlan {
                 {
                     () async throws(ZooKeeperError) in
                     lease?.holder.postponeCollection()
-                    return try await request()
+                    // A call that does not wait repeats no request after a timeout.
+                    guard waits else { return try await request() }
+                    return try await ZooKeeperClient.keepingPlace(request)
                 })
         } catch {
             if error.code == .cancelled { throw .cancelled(path) }
