@@ -148,11 +148,6 @@ struct RequestTable {
         if case .waiting = slots[id.key] { true } else { false }
     }
 
-    /// Returns when a request was submitted, or `nil` if its caller has stopped waiting.
-    func start(of id: RequestID) -> Uptime? {
-        if case .waiting(let entry) = slots[id.key] { entry.details.start } else { nil }
-    }
-
     /// Removes a request whose response has arrived.
     ///
     /// - Parameter completion: Receives the completion if the caller is still waiting. It is not part of the return

@@ -72,6 +72,18 @@ extension Session {
         if let error = transport.submit(request, id) { complete(id, .failure(error), isEvent: false) }
     }
 
+    /// Sends the parked records of finished work, which closing the session would discard; see `PROTOCOL.md`.
+    func sendParkedRecords() {
+        let records = core.withLock { core -> [Unsent] in
+            guard core.hasUsableConnection else { return [] }
+            let records = core.parked.filter { $0.owner is FinishedWork }
+            core.parked.removeAll { $0.owner is FinishedWork }
+            return records.filter { core.requests.markSent($0.id) }
+        }
+        // The end of the session completes a record that the transport rejects.
+        batchRequests { for record in records { _ = transport.submit(record.request, record.id) } }
+    }
+
     private func insertAsSent(
         _ request: Request, within limit: Duration, _ handler: @escaping @Sendable (RequestResult) -> Void,
         _ core: inout Core
@@ -86,6 +98,9 @@ extension Session {
 
     /// Whether the session is connected, but requests are waiting for those in flight.
     package var hasRequestBacklog: Bool { core.withLock { $0.hasRequestBacklog } }
+
+    /// Whether the session has a backlog, and the server keeps responding.
+    package var isBacklogMoving: Bool { core.withLock { $0.isBacklogMoving(at: .now) } }
 
     /// Sends as many parked requests as the limit allows, then marks the session as connected. Requests that are
     /// submitted in the meantime are queued behind the parked ones.
@@ -160,11 +175,8 @@ extension Session.Core {
 
     var sendsRequests: Bool { hasUsableConnection && !requests.backlog.parksRequests }
 
-    /// Returns whether a request that was submitted by `time` is still parked.
-    func hasParkedRequest(submittedBy time: Uptime) -> Bool {
-        guard let oldest = parked.lazy.compactMap({ requests.start(of: $0.id) }).first else { return false }
-        return oldest <= time
-    }
+    /// Whether there is a backlog, and the server keeps responding to the requests ahead of it.
+    func isBacklogMoving(at now: Uptime) -> Bool { hasRequestBacklog && silence.length(at: now) < timeout / 4 }
 
     /// Sets whether the parked writes that cannot be repeated fail with the current connection.
     mutating func setParkedWritesBound(_ isBound: Bool) {

@@ -14,8 +14,8 @@ extension Session {
         var stage: ShutdownStage
         /// Resolves when the shutdown has nothing left to wait for in this session.
         let finished = Promise<Void>()
-        /// The first of the consecutive checks that have found no grants, if the latest was one of them.
-        var idleSince: Uptime?
+        /// Whether the session held nothing at the latest check.
+        var wasIdle: Bool = false
     }
 
     /// How long a shutdown waits for contenders that hold nothing and only have to delete their znodes.
@@ -26,14 +26,14 @@ extension Session {
     /// - Returns: A promise that resolves when no observer delays the shutdown any longer, when the session ends, or
     ///   when the session has held no grants for one second. In the last case, the only remaining work is to delete
     ///   znodes, which requires a connection that may not exist. The shutdown also waits for the delegate's cleanups,
-    ///   for as long as writes keep succeeding, and for the holders' parked requests, for as long as the server responds.
+    ///   for as long as writes keep succeeding, and for records of finished work, for as long as a backlog keeps moving.
     func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
         let (finished, isNewStage, isNewWait) = core.withLock { core in
             if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.finished, false, false) }
             // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
             // promise, unless that stage has already timed out waiting for the servers.
             let hasTimedOut =
-                core.shutdown?.idleSince != nil && core.holdsNothing
+                core.shutdown?.wasIdle == true && core.holdsNothing
                 && core.silence.length(at: .now) >= Self.cleanupTimeout
             let pending = core.shutdown?.finished.current == nil || hasTimedOut ? core.shutdown : nil
             var shutdown = pending ?? Shutdown(stage: stage)
@@ -73,22 +73,15 @@ extension Session.Core {
     /// Returns the shutdown's promise if it has nothing left to wait for.
     fileprivate mutating func checkShutdown(at now: Uptime) -> Promise<Void>? {
         if shutdown?.finished.current != nil { return shutdown?.finished }
-        guard holdsNothing else {
-            shutdown?.idleSince = nil
-            return nil
-        }
-        guard let idleSince = shutdown?.idleSince else {
-            shutdown?.idleSince = now
-            return nil
-        }
+        let wasIdle = shutdown?.wasIdle == true
+        let isIdle = holdsNothing
+        shutdown?.wasIdle = isIdle
+        guard wasIdle, isIdle else { return nil }
 
-        let cleanups = delegate?.unfinishedWork.cleanups ?? 0
+        let work = delegate?.unfinishedWork ?? UnfinishedWork()
         let hasRecentWrite = lease.clock.quorumWrites.last.map { $0.end + Session.cleanupTimeout > now } ?? false
-        if cleanups > 0, hasRecentWrite { return nil }
-
-        // Closing would discard a parked release, which may record finished work. Later requests do not prolong the wait.
-        let isResponding = hasUsableConnection && silence.length(at: now) < timeout / 4
-        if isResponding, hasParkedRequest(submittedBy: idleSince) { return nil }
+        if work.cleanups > 0, hasRecentWrite { return nil }
+        if work.records > 0, isBacklogMoving(at: now) { return nil }
         return shutdown?.finished
     }
 }

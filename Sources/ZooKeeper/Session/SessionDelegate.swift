@@ -1,5 +1,17 @@
 import _ZooKeeperMutex
 
+/// What a shutdown waits for in addition to grants.
+package struct UnfinishedWork: Sendable {
+    /// The holders that have lost their lease but have not stopped yet.
+    package var stoppingHolders: Int = 0
+    /// The bulk deletions of znodes.
+    package var cleanups: Int = 0
+    /// The cleanups that also record finished work, which the end of the session would not do.
+    package var records: Int = 0
+
+    package init() {}
+}
+
 /// The lock engine's state for one session. This protocol is all that the session knows about it.
 package protocol SessionDelegate: AnyObject, Sendable {
     // MARK: Called with the session's mutex held
@@ -8,9 +20,7 @@ package protocol SessionDelegate: AnyObject, Sendable {
     var reservedBytes: Int { get }
     /// The number of lock calls that are waiting in the client.
     var queuedCallCount: Int { get }
-    /// What a shutdown waits for in addition to grants: holders that have lost their lease but have not stopped yet,
-    /// and bulk deletions of znodes.
-    var unfinishedWork: (stoppingHolders: Int, cleanups: Int) { get }
+    var unfinishedWork: UnfinishedWork { get }
 
     /// Takes room for znodes that the session is about to count itself, first from a reservation. A negative
     /// number returns what was drawn for a request that has failed.

@@ -50,7 +50,8 @@ extension Lease {
         return await outcome.value()
     }
 
-    /// Runs `write` until the session ends. Once `waitUntilOverdue` has returned, a shutdown ends it too.
+    /// Runs `write` until the session ends. Once `waitUntilOverdue` has returned, a shutdown ends it too, unless the
+    /// write is waiting in a backlog that keeps moving.
     private func supervise<Value: Sendable>(
         _ write: @escaping @Sendable () async throws(LockError) -> Value,
         waitUntilOverdue: @escaping @Sendable () async throws -> Void
@@ -64,6 +65,7 @@ extension Lease {
             try await waitUntilOverdue()
             await client.sleep(until: Promise(), in: session)
             if client.isServerResponding { try await Task.sleep(for: Contender.cleanupTimeout) }
+            while session?.isBacklogMoving == true { try await Task.sleep(for: Contender.cleanupTimeout) }
             writer.cancel()
         }
 

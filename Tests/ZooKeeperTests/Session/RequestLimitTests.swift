@@ -160,23 +160,6 @@ import _ZooKeeperMutex
         #expect(session.silenceClock.start == nil)
     }
 
-    @Test func shutdownWaitsForAParkedReleaseButNotForLaterRequests() async throws {
-        _ = session.observe(delaysShutdown: true) { _ in }
-        fill()
-        submit(write)
-        let finished = session.beginShutdown(.draining)
-        try await waitUntil { session.core.withLock { $0.shutdown?.idleSince != nil } }
-        let afterNextCheck = Promise<Void>()
-        TimerThread.shared.schedule(at: .now + .seconds(2)) { afterNextCheck.resolve(()) }
-        await afterNextCheck.value()
-        #expect(finished.current == nil)
-
-        fill()
-        completeSent()
-        await finished.value()
-        #expect(session.core.withLock { $0.parked.count } == 1)
-    }
-
     @Test(arguments: [false, true]) func overdueHeartbeatIsBlamedOnOwnRequestsOnlyIfTheServerResponds(isSilent: Bool)
         async throws
     {

@@ -263,6 +263,7 @@ final class SessionKeeper: Sendable {
         case .closeOnServers(let session): factory.closeOnServers(session)
         case .close(let session):
             session.delegate?.sessionWillClose()
+            session.sendParkedRecords()
             session.end(.closed)
         }
     }

@@ -60,7 +60,8 @@ struct ClaimRemoval: Sendable {
 
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {
         let deadline = RequestDeadline.keepingPlace(after: requestTimeout)
-        session.submitCounted(.commit(operations), deadline: deadline) { result in
+        session.submitCounted(.commit(operations), deadline: deadline, owner: cleanly ? FinishedWork.owner : nil) {
+            result in
             if case .failure(let failure) = result { return handleFailure(failure, operations, done) }
             if operations.count == 1 { removeOrphanedClaim(done) } else { done() }
         }

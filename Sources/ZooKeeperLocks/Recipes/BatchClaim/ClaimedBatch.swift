@@ -236,9 +236,9 @@ public final class ClaimedBatch: Sendable {
     @discardableResult private func remove(_ removals: [ClaimRemoval]) -> Promise<Void>? {
         guard !removals.isEmpty else { return nil }
         let done = Promise<Void>()
-        session.beginCleanup()
+        let endCleanup = session.delayShutdownForCleanup(recordsWork: removals.contains(where: \.cleanly))
         ClaimRemoval.start(removals) { [self] in
-            session.endCleanup()
+            endCleanup()
             let holdsNothing = core.withLock { core in
                 core.releasesInFlight -= 1
                 return !core.holdsAnyItem

@@ -1,10 +1,10 @@
 import TestSupport
 import Testing
-import ZooKeeperLocks
 import ZooKeeperTestKit
 import _ZooKeeperMutex
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 /// When a client shuts down, its waiters fail, its holders finish, and the next waiter on another client acquires the
 /// lock immediately.
@@ -162,7 +162,7 @@ import _ZooKeeperMutex
         let client = try await MemoryEnsemble().connect()
         let session = try #require(client.keeper.currentSession)
         let (cleaner, _) = session.observe(delaysShutdown: true) { _ in }
-        session.beginCleanup()
+        let endCleanup = session.delayShutdownForCleanup(recordsWork: false)
         let shutdown = try await beginShutdown(of: client)
         let begun = ContinuousClock.now
         // The shutdown stops waiting if no write succeeds for a second.
@@ -173,7 +173,7 @@ import _ZooKeeperMutex
             }
         }
         #expect(client.state == .connected, .timing)
-        session.endCleanup()
+        endCleanup()
         session.removeObserver(cleaner)
         await shutdown.value
         #expect(client.state == .closed)

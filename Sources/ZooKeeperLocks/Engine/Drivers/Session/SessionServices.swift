@@ -1,4 +1,4 @@
-package import ZooKeeper
+import ZooKeeper
 import _ZooKeeperMutex
 
 /// The lock engine's state for one session, which all of its contenders share.
@@ -28,7 +28,7 @@ final class SessionServices: Sendable {
     let deniedTouches = Locked(RecentEvents<Int>())
     /// Each session has its own seed, so that copies of one process image do not produce the same names.
     let uuids = Locked(RandomUUID.Series())
-    fileprivate let unfinished = Locked((stoppingHolders: 0, cleanups: 0))
+    fileprivate let unfinished = Locked(UnfinishedWork())
 
     fileprivate init(ephemeralLimit: Int) { admission = AdmissionDriver(limit: ephemeralLimit) }
 }
@@ -36,7 +36,7 @@ final class SessionServices: Sendable {
 extension SessionServices: SessionDelegate {
     var reservedBytes: Int { admission.state.withLock { $0.queue.reservedBytes } }
     var queuedCallCount: Int { admission.state.withLock { $0.queue.queuedCount } }
-    var unfinishedWork: (stoppingHolders: Int, cleanups: Int) { unfinished.withLock { $0 } }
+    var unfinishedWork: UnfinishedWork { unfinished.withLock { $0 } }
 
     func draw(_ bytes: Int, from reservation: UInt64, countedBytes: Int) -> Int? {
         admission.state.withLock { $0.queue.draw(bytes, from: reservation, countedBytes: countedBytes) }
@@ -54,9 +54,19 @@ extension Session {
         unsafeDowncast(delegate { SessionServices(ephemeralLimit: $0) }, to: SessionServices.self)
     }
 
-    /// Makes a shutdown wait for a bulk deletion of znodes, until ``endCleanup()`` is called.
-    package func beginCleanup() { services.unfinished.withLock { $0.cleanups += 1 } }
-    package func endCleanup() { services.unfinished.withLock { $0.cleanups -= 1 } }
+    /// Makes a shutdown wait for a bulk deletion of znodes, even behind a backlog if it records finished work.
+    ///
+    /// - Returns: A function to call exactly once, when the deletion has ended.
+    func delayShutdownForCleanup(recordsWork: Bool) -> @Sendable () -> Void {
+        @Sendable func count(_ change: Int) {
+            services.unfinished.withLock { work in
+                work.cleanups += change
+                if recordsWork { work.records += change }
+            }
+        }
+        count(1)
+        return { count(-1) }
+    }
 
     /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block
     /// other clients for as long as the session is alive.

@@ -1,0 +1,100 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// What a client with a backlog still sends when it shuts down or closes.
+@Suite(.lightweight) struct BusyShutdownTests {
+    enum Work: CaseIterable {
+        case batch, result, job
+
+        /// Does the work, and calls `body` at its end.
+        func run(on client: ZooKeeperClient, _ body: @escaping @Sendable () throws -> Void) async throws {
+            switch self {
+            case .batch:
+                try await client.batchClaim("/r").withBatch(of: ["a"], upTo: 1, timeout: .seconds(600)) { _ in
+                    try body()
+                }
+            case .result:
+                _ = try await client.runOnce("/r").value { _ in
+                    try body(); return [1]
+                }
+            case .job:
+                let options = ScheduledJob.Options(makesUpMissedPeriod: true, clock: ManualJobClock(now: january(5, 3)))
+                try await client.schedule("/r", on: JobFixture.nightly, options: options).run { _, _ in try body() }
+            }
+        }
+
+        func isRecorded(_ client: ZooKeeperClient) async throws -> Bool {
+            switch self {
+            case .batch:
+                try await client.batchClaim("/r").withBatch(of: ["a"], upTo: 1) { $0.items.map(\.attempt) == [1] }
+            case .result: try await client.runOnce("/r").current() == [1]
+            case .job: try await client.lastRun(ofJobAt: "/r")?.outcome == .succeeded
+            }
+        }
+    }
+
+    private func hasParkedWrite(_ client: ZooKeeperClient) -> Bool {
+        client.currentSession?.core.withLock { core in
+            core.parked.contains { !$0.request.operations.isEmpty && $0.request.changesZnodes }
+        } ?? false
+    }
+
+    /// The link carries nothing, so a shutdown that waited for the backlog would not end.
+    @Test(arguments: [false, true]) func standbyDoesNotWaitForTheBacklog(isGraceful: Bool) async throws {
+        let ensemble = InterceptedEnsemble()
+        let lines = Recorder<String>()
+        try await ensemble.with { other, _ in
+            let holder = try await other.lock("/leader").acquire()
+            try await ensemble.with(MemoryEnsemble.testConfiguration.logging(to: lines)) { client, requests in
+                let standby = Task { try await client.election("/leader").withLeadership { _ in } }
+                try await waitForChildren(of: holder.path, other, count: 2)
+                _ = try OverloadedLink(of: client, requests)
+                Task { await isGraceful ? client.shutDown() : client.stopHoldersAndClose() }
+                try await waitUntil(within: .seconds(60)) { client.state == .closed }
+                _ = await standby.result
+            }
+            await holder.release()
+        }
+        await flushLog()
+        #expect(!lines.all.contains { $0.contains("has not stopped") })
+    }
+
+    /// The record waits for about four seconds, which is longer than a shutdown waits for any other cleanup.
+    @Test(arguments: Work.allCases, [false, true])
+    func shutdownWaitsForTheRecordOfFinishedWork(_ work: Work, isGraceful: Bool) async throws {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with(OverloadedLink.configuration) { client, requests in
+            let link = Promise<OverloadedLink>()
+            let worker = Task {
+                try await work.run(on: client) {
+                    let overloaded = try OverloadedLink(of: client, requests)
+                    overloaded.fill(upTo: 600)
+                    link.resolve(overloaded)
+                }
+            }
+            try await waitUntil { hasParkedWrite(client) }
+            await link.value().run { await isGraceful ? client.shutDown() : client.stopHoldersAndClose() }
+            _ = await worker.result
+        }
+        try await ensemble.with { client, _ in
+            let isRecorded = try await work.isRecorded(client)
+            #expect(isRecorded)
+        }
+    }
+
+    @Test(arguments: [false, true]) func closeSendsOnlyTheRecordsOfFinishedItems(isFinished: Bool) async throws {
+        try await InterceptedEnsemble().with { client, requests in
+            let batch = try await client.batchClaim("/r").claim(["a", "b"], upTo: 2)
+            _ = try OverloadedLink(of: client, requests)
+            let inFlight = requests.held.count
+            await batch.release(cleanly: isFinished)
+            await client.close()
+            let sent = requests.held.dropFirst(inFlight).filter(\.changesZnodes)
+            #expect(sent.map(\.operation) == (isFinished ? ["commit", "commit"] : []))
+        }
+    }
+}
