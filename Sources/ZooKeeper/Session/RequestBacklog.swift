@@ -2,7 +2,8 @@
 ///
 /// A server executes a session's requests in order, and a transport cannot take one back. A heartbeat therefore waits for
 /// all requests in flight, even those whose callers have stopped waiting. At the limit, the session parks new requests,
-/// so that a heartbeat can pass them, and a cancellation or a timeout can discard them.
+/// so that a heartbeat can pass them, and a cancellation or a timeout can discard them. While the session holds a lock,
+/// the limit follows the servers' speed.
 struct RequestBacklog {
     private enum Phase {
         case sending
@@ -17,19 +18,32 @@ struct RequestBacklog {
     /// The limit on the sum of ``Request/bufferedSize``. The last request may exceed it, so that one of any size fits.
     static let byteLimit: Int = 2 << 20
 
-    /// Sending one parked request for each response would cost a system call and a packet for almost every request.
-    private static let batchSize: Int = 512
+    /// The bytes that a request counts as, so that one ``load`` expresses both limits.
+    private static let loadPerRequest: Int = byteLimit / countLimit
+    /// A holder's limit at the start of a burst, before any response has shown the servers' speed.
+    static let initialHolderLimit: Int = byteLimit / 4
+    /// It takes half a second at 250 requests a second.
+    static let lowestHolderLimit: Int = byteLimit / 32
+    /// A smaller load says nothing about the servers' speed.
+    private static let quietLoad: Int = lowestHolderLimit / 2
 
     private var phase: Phase = .sending
     private var sentCount: Int = 0
     private var sentBytes: Int = 0
+    /// The limit on the ``load`` while the session holds a lock. A session that holds none has no lease to lose.
+    private(set) var holderLimit: Int = Self.initialHolderLimit
     /// The size of the parked requests that were cancelled since the last purge.
     private var cancelledBytes: Int = 0
 
-    var hasRoom: Bool { sentCount < Self.countLimit && sentBytes < Self.byteLimit }
+    /// The requests in flight, measured by their bytes or their number, whichever is closer to its limit.
+    var load: Int { max(sentBytes, sentCount * Self.loadPerRequest) }
 
-    /// Whether new requests must be parked even if the session is connected.
-    var parksRequests: Bool { phase != .sending || !hasRoom }
+    private func limit(forHolder isHolder: Bool) -> Int { isHolder ? holderLimit : Self.byteLimit }
+
+    func hasRoom(forHolder isHolder: Bool) -> Bool { load < limit(forHolder: isHolder) }
+
+    /// Returns whether new requests must be parked even if the session is connected.
+    func parksRequests(forHolder isHolder: Bool) -> Bool { phase != .sending || !hasRoom(forHolder: isHolder) }
 
     /// Whether requests are parked although no response is due that would resume them.
     var isStalled: Bool { phase == .parking && sentCount == 0 }
@@ -37,24 +51,52 @@ struct RequestBacklog {
     /// Whether more is in flight than the renewal of the lease can account for.
     var isBusy: Bool { sentCount > 8 || sentBytes > 128 << 10 }
 
-    /// Records that a request is passed to the transport. A credential has no size, and does not count.
-    mutating func add(_ size: Int32) {
-        guard size > 0 else { return }
+    /// Records that a request is passed to the transport, and returns the load that includes it.
+    mutating func add(_ size: Int32) -> Int32 {
+        // The next burst may have slower requests, or meet busier servers.
+        if phase == .sending, load < Self.quietLoad { holderLimit = min(holderLimit, Self.initialHolderLimit) }
         sentCount += 1
         sentBytes += Int(size)
+        return Int32(clamping: load)
     }
 
     /// Records that the transport has completed or rejected a request.
     mutating func remove(_ size: Int32) {
-        guard size > 0 else { return }
         sentCount -= 1
         sentBytes -= Int(size)
     }
 
+    /// Returns whether the response to a request that was sent with this load shows the servers' speed.
+    static func showsSpeed(_ load: Int32) -> Bool { load >= quietLoad }
+
+    /// Moves the holder's limit towards the load that the servers handle in 1/16 of the session timeout. A lease tolerates
+    /// about 1/10.
+    ///
+    /// - Parameters:
+    ///   - load: What ``add(_:)`` has returned for the request. Responses arrive in order, so all of that load was handled
+    ///     within `latency`.
+    ///   - latency: The time from sending the request until its response.
+    mutating func recordResponse(load: Int32, latency: Duration, sessionTimeout: Duration) {
+        let target = sessionTimeout / 16
+        // Buffers and idle servers make a small load look faster than a large one would be, so it may only quadruple.
+        let factor = target / max(latency, target / 4)
+        let estimate = Int(Double(load) * factor)
+        if latency > target {
+            holderLimit = max(Self.lowestHolderLimit, min(holderLimit, estimate))
+        } else {
+            holderLimit = min(Self.byteLimit, max(holderLimit, estimate))
+        }
+    }
+
     mutating func recordParked() { if phase == .sending { phase = .parking } }
 
-    /// Whether the session should send parked requests now, if it is connected.
-    var canResume: Bool { phase == .parking && hasRoom && sentCount <= Self.countLimit - Self.batchSize }
+    /// Returns whether the session should send parked requests now, if it is connected.
+    func canResume(forHolder isHolder: Bool) -> Bool {
+        guard phase == .parking, hasRoom(forHolder: isHolder) else { return false }
+        // Sending one parked request for each response would cost a system call and a packet for almost every request.
+        let limit = limit(forHolder: isHolder)
+        return sentCount * Self.loadPerRequest <= limit - limit / 8
+    }
 
     mutating func beginResuming() { phase = .resuming }
 

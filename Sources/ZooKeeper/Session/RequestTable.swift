@@ -34,7 +34,13 @@ struct RequestTable {
         var hasPassedParkedRequests: Bool = false
         /// See ``Request/bufferedSize``.
         var size: Int32 = 0
+        /// The session's ``RequestBacklog/load`` when the request was sent.
+        var load: Int32 = 0
         var watch: WatchID?
+
+        /// Only a credential has no size, and so does not count towards the limit on requests in flight.
+        var isCredential: Bool { size == 0 }
+        var countsAsInFlight: Bool { isSent && !isCredential }
     }
 
     struct Entry {
@@ -82,25 +88,27 @@ struct RequestTable {
             _ = slots.remove(id.key)
             return false
         }
-        add(entry.details)
+        var entry = entry
+        add(&entry.details)
         slots[id.key] = .waiting(entry)
         return true
     }
 
     /// Adds a request that cannot be cancelled.
     mutating func insert(_ entry: Entry) -> RequestID {
-        add(entry.details)
+        var entry = entry
+        add(&entry.details)
         return RequestID(key: slots.insert(.waiting(entry)))
     }
 
-    private mutating func add(_ details: Details) {
+    private mutating func add(_ details: inout Details) {
         size += Int(details.size)
-        if details.isSent { backlog.add(details.size) }
+        if details.countsAsInFlight { details.load = backlog.add(details.size) }
     }
 
     private mutating func subtract(_ details: Details) {
         size -= Int(details.size)
-        if details.isSent { backlog.remove(details.size) }
+        if details.countsAsInFlight { backlog.remove(details.size) }
     }
 
     /// Marks a parked request as sent, and returns whether its caller is still waiting for the response.
@@ -108,7 +116,7 @@ struct RequestTable {
         guard case .waiting(var entry) = slots[id.key] else { return false }
         entry.details.isSent = true
         entry.details.resumed = .now
-        backlog.add(entry.details.size)
+        if entry.details.countsAsInFlight { entry.details.load = backlog.add(entry.details.size) }
         slots[id.key] = .waiting(entry)
         return true
     }
@@ -117,8 +125,8 @@ struct RequestTable {
     /// waiting for the response.
     mutating func unmarkSent(_ id: RequestID) -> Bool {
         guard case .waiting(var entry) = slots[id.key] else { return false }
+        if entry.details.countsAsInFlight { backlog.remove(entry.details.size) }
         entry.details.isSent = false
-        backlog.remove(entry.details.size)
         slots[id.key] = .waiting(entry)
         return true
     }
@@ -201,7 +209,7 @@ struct RequestTable {
 
     /// Stops waiting for the response, but keeps the slot if a watch or the backlog depends on that response.
     private mutating func abandon(_ key: UInt64, _ entry: Entry) {
-        if entry.details.isSent, entry.details.watch != nil || entry.details.size > 0 {
+        if entry.details.isSent, entry.details.watch != nil || !entry.details.isCredential {
             slots[key] = .abandoned(entry.details)
         } else {
             subtract(entry.details)

@@ -13,8 +13,8 @@ extension Session {
 
         /// Records a result, and returns whether it may be stale. Only a read that has overtaken the write can be.
         mutating func recordResult(of request: RequestTable.Details, failure: ZooKeeperError.Code?) -> Bool {
-            // A credential has no size. Its response has no zxid, and neither has that of a follower's own ACL check.
-            guard self != .current, request.size > 0, failure?.isServerResponse != false else { return false }
+            // The response to a credential has no zxid, and neither has that of a follower's own ACL check.
+            guard self != .current, !request.isCredential, failure?.isServerResponse != false else { return false }
             if self == .behindEvent, failure != .notAuthorized { self = .current }
             return self == .catchingUp && !request.isWrite
         }

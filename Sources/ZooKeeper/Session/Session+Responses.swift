@@ -20,7 +20,10 @@ extension Session {
 
         let completed = core.withLock { core -> RequestTable.Details? in
             let removed = core.requests.remove(id, completion: &completion)
-            resumesSending = core.requests.backlog.canResume && isFromServer && core.hasUsableConnection
+            if isFromServer, let removed, RequestBacklog.showsSpeed(removed.load) {
+                core.recordSpeed(of: removed, at: now)
+            }
+            resumesSending = isFromServer && core.canResumeSending
             if isFromServer || (!isEvent && core.requests.count == 0) { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
 
@@ -57,6 +60,11 @@ extension Session {
 extension Session.Core {
     mutating func recordResponse(at now: Uptime) {
         if case .connected = connectionStatus { silence.recordResponse(at: now, pending: requests.count) }
+    }
+
+    @inline(never) fileprivate mutating func recordSpeed(of request: RequestTable.Details, at now: Uptime) {
+        let latency = now - (request.resumed ?? request.start)
+        requests.backlog.recordResponse(load: request.load, latency: latency, sessionTimeout: timeout)
     }
 
     /// A response extends the lease even if its caller has stopped waiting, as most callers of an overloaded client have.

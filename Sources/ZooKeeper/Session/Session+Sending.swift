@@ -171,9 +171,13 @@ extension Session.Core {
         if case .connected = connectionStatus { !lease.isReconnecting } else { false }
     }
 
-    var hasRequestBacklog: Bool { hasUsableConnection && requests.backlog.parksRequests }
+    private var isHolder: Bool { lease.grantCount > 0 }
 
-    var sendsRequests: Bool { hasUsableConnection && !requests.backlog.parksRequests }
+    var hasRequestBacklog: Bool { hasUsableConnection && requests.backlog.parksRequests(forHolder: isHolder) }
+
+    var sendsRequests: Bool { hasUsableConnection && !requests.backlog.parksRequests(forHolder: isHolder) }
+
+    var canResumeSending: Bool { requests.backlog.canResume(forHolder: isHolder) && hasUsableConnection }
 
     /// Whether there is a backlog, and the server keeps responding to the requests ahead of it.
     func isBacklogMoving(at now: Uptime) -> Bool { hasRequestBacklog && silence.length(at: now) < timeout / 4 }
@@ -190,7 +194,7 @@ extension Session.Core {
     /// `nil`, because there is no such request or no room.
     fileprivate mutating func takeNextParked() -> Session.Unsent? {
         requests.backlog.beginResuming()
-        while requests.backlog.hasRoom, let next = parked.popFirst() {
+        while requests.backlog.hasRoom(forHolder: isHolder), let next = parked.popFirst() {
             if requests.markSent(next.id) { return next }
         }
         requests.backlog.finishResuming(hasParkedRequests: !parked.isEmpty)
