@@ -129,6 +129,7 @@ extension CClientTransport: PolicyDrivenTransport {
             let failure = inbox.loan.failure
             if let attempt { updatePolicy { $0.recordFailure(attempt, failure, at: .now) } }
             session.connectionChanged(change)
+            failQueuedRequests(of: session)
         case .expired, .authenticationFailed, .readOnly, .other: session.connectionChanged(change)
         }
     }

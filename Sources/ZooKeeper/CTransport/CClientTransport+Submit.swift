@@ -43,6 +43,13 @@ extension CClientTransport {
         }
     }
 
+    /// Fails the requests that ``SendOrder`` has held back on a lost connection, because a write must not follow a lost one.
+    /// A credential stays, because the session submits it only once.
+    func failQueuedRequests(of session: Session) {
+        let error = TransportError(code: .connectionLost, mayBeExecuted: false)
+        for id in handle.withLock({ $0.sendOrder.removeAllButCredentials() }) { session.complete(id, .failure(error)) }
+    }
+
     /// Sends a request ahead of a credential if the session has reconnected.
     ///
     /// After a reconnect, the C client restores its watches with a packet that can take a long time to send, and whose

@@ -34,6 +34,13 @@ struct SendOrder {
         return queued
     }
 
+    /// Removes the queued requests except the credentials, and returns their IDs.
+    mutating func removeAllButCredentials() -> [RequestID] {
+        let removed = queued.filter { !$0.request.isCredential }.map(\.id)
+        queued.removeAll { !$0.request.isCredential }
+        return removed
+    }
+
     /// Holds back later requests for a credential that the transport sends by itself.
     mutating func recordCredentialInFlight() { isCredentialInFlight = true }
 
