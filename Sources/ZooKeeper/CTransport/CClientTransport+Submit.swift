@@ -38,16 +38,15 @@ extension CClientTransport {
         {
             guard enqueue(request, to: pointer, id) != 0 else { continue }
             // Either the connection was lost in the meantime, or the session has ended, which is reported separately.
-            let error = TransportError(code: .connectionLost, mayBeExecuted: false)
-            inbox.content.pointee.events.append(.completed(id, .failure(error)))
+            inbox.content.pointee.events.append(.completed(id, .failure(.lostBeforeSending)))
         }
     }
 
     /// Fails the requests that ``SendOrder`` has held back on a lost connection, because a write must not follow a lost one.
     /// A credential stays, because the session submits it only once.
     func failQueuedRequests(of session: Session) {
-        let error = TransportError(code: .connectionLost, mayBeExecuted: false)
-        for id in handle.withLock({ $0.sendOrder.removeAllButCredentials() }) { session.complete(id, .failure(error)) }
+        let ids = handle.withLock { $0.sendOrder.removeAllButCredentials() }
+        for id in ids { session.complete(id, .failure(.lostBeforeSending)) }
     }
 
     /// Sends a request ahead of a credential if the session has reconnected.

@@ -138,9 +138,16 @@ package final class FinishedWork: RequestOwner {
     package var hasEnded: Bool { false }
 }
 
+/// The session's own signals. Each borrows a code that makes its receivers react correctly.
 extension RequestFailure {
     /// The failure of a request that was not sent because its ``RequestOwner`` had ended.
     package static let withdrawn = RequestFailure(.connectionLost, wasNeverSent: true)
+
+    /// The failure of a heartbeat that is due while there is no usable connection.
+    static let noConnection: RequestFailure = RequestFailure(.connectionLost, wasNeverSent: true)
+
+    /// What a subscriber receives if the request that was to set its watch has been discarded. It then sends its own.
+    static let sharedWatchNotSent: RequestFailure = RequestFailure(.requestTimedOut, wasNeverSent: true)
 
     /// The failure of a read that may have overtaken the catch-up write. Its code makes the recipes pause and read again.
     static var staleRead: RequestFailure {

@@ -30,7 +30,7 @@ extension Session {
             return self.admit(request, id, owner, details, &core)
         }
         switch submission {
-        case .sent(let id, let epoch): send(request, id, owner, epoch: epoch)
+        case .sent(let id, let epoch): send(request, id, owner, from: .submitted(epoch: epoch))
         case .parked: break
         case .rejected(let failure, _): handler(.failure(failure))
         }
@@ -118,7 +118,7 @@ extension Session {
             return self.admit(request, id, nil, entry.details, &core)
         }
         switch submission {
-        case .sent(let id, let epoch): send(request, id, nil, epoch: epoch)
+        case .sent(let id, let epoch): send(request, id, nil, from: .submitted(epoch: epoch))
         case .parked: break
         case .rejected(let failure, let followers):
             continuation.resume(returning: .failure(failure))
@@ -154,7 +154,7 @@ extension Session {
     }
 
     func failSharedWatches(_ followers: [WatchTable.ResponseHandler]) {
-        for handler in followers { handler(.failure(RequestFailure(.requestTimedOut, wasNeverSent: true))) }
+        for handler in followers { handler(.failure(.sharedWatchNotSent)) }
     }
 
     // MARK: Deadlines

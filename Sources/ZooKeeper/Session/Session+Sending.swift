@@ -2,36 +2,53 @@ import _ZooKeeperMutex
 
 /// Passes requests to the transport: new ones, parked ones in their order, and the few that may pass those.
 extension Session {
+    /// How a request has come to be sent.
+    enum SendOrigin {
+        /// It has just been submitted, on the connection with this number.
+        case submitted(epoch: UInt64)
+        case parked
+    }
+
+    /// What becomes of a request that the transport has rejected because its connection or the session has ended.
+    private enum Rejection {
+        case sessionHasEnded
+        /// The next connection is already open. It has sent the parked requests, and would never send this one.
+        case resend(epoch: UInt64)
+        case parked(followers: [WatchTable.ResponseHandler])
+    }
+
     /// Passes a request to the transport and returns whether the transport is still usable. If the transport rejects
     /// the request because the session has ended or the connection is lost, the request is parked until the transport
     /// reports that event.
-    ///
-    /// - Parameter epoch: The number of the connection that the request is intended for, or `nil` if it was parked.
     @discardableResult
-    func send(_ request: Request, _ id: RequestID, _ owner: (any RequestOwner)?, epoch: UInt64?) -> Bool {
-        var epoch = epoch
+    func send(_ request: Request, _ id: RequestID, _ owner: (any RequestOwner)?, from origin: SendOrigin) -> Bool {
+        var origin = origin
         while let error = transport.submit(request, id) {
-            let isLost = error.code == .connectionLost && !error.mayBeExecuted
-            guard isLost || error.code == .sessionExpired || error.code == .closed else {
+            guard error.precedesConnectionEvent else {
                 reject(id, with: error)
                 return true
             }
-            let (hasEnded, nextEpoch, followers) = core.withLock {
-                core -> (Bool, UInt64?, [WatchTable.ResponseHandler]) in
-                if case .ended = core.connectionStatus { return (true, nil, []) }
-                // If the next connection is already open, it has flushed the parked requests and would never send this
-                // one, so retry on that connection instead of parking.
-                if let epoch, core.connectionStatus == .connected, core.epoch != epoch {
-                    return (false, core.epoch, [])
-                }
-                return (false, nil, core.requeue((id, request, owner), wasParked: epoch == nil))
+            switch parkAfterRejection((id, request, owner), from: origin) {
+            case .resend(let epoch): origin = .submitted(epoch: epoch)
+            case .sessionHasEnded:
+                reject(id, with: error)
+                return false
+            case .parked(let followers):
+                failSharedWatches(followers)
+                return false
             }
-            failSharedWatches(followers)
-            if hasEnded { reject(id, with: error) }
-            guard let nextEpoch else { return false }
-            epoch = nextEpoch
         }
         return true
+    }
+
+    private func parkAfterRejection(_ unsent: Unsent, from origin: SendOrigin) -> Rejection {
+        core.withLock { core in
+            if case .ended = core.connectionStatus { return .sessionHasEnded }
+            if case .submitted(let epoch) = origin, core.connectionStatus == .connected, core.epoch != epoch {
+                return .resend(epoch: core.epoch)
+            }
+            return .parked(followers: core.requeue(unsent, from: origin))
+        }
     }
 
     /// Fails a request that the transport has not accepted.
@@ -68,7 +85,7 @@ extension Session {
             reportPendingSize(&core)
             return id
         }
-        guard let id else { return handler(.failure(RequestFailure(.connectionLost, wasNeverSent: true))) }
+        guard let id else { return handler(.failure(.noConnection)) }
         if let error = transport.submit(request, id) { complete(id, .failure(error), isEvent: false) }
     }
 
@@ -148,14 +165,15 @@ extension Session {
             core.purgeParked()
             return writes
         }
-        let error = TransportError(code: .connectionLost, mayBeExecuted: true)
-        for write in writes { write.completion(.failure(write.details.failure(error))) }
+        for write in writes { write.completion(.failure(write.details.failure(.lostInFlight))) }
     }
 
     /// Returns whether the transport is still usable. Call this only on the thread that delivers the transport's events,
     /// so that a rejected request is parked again before the next connection is reported.
     private func sendParked(_ unsent: Unsent) -> Bool {
-        guard unsent.owner?.hasEnded == true else { return send(unsent.request, unsent.id, unsent.owner, epoch: nil) }
+        guard unsent.owner?.hasEnded == true else {
+            return send(unsent.request, unsent.id, unsent.owner, from: .parked)
+        }
         let entry = core.withLock { core in
             _ = core.requests.removeAbandoned(unsent.id)
             return core.requests.unmarkSent(unsent.id) ? core.requests.cancel(unsent.id) : nil
@@ -207,10 +225,15 @@ extension Session.Core {
     ///
     /// - Returns: If the request's caller has stopped waiting in the meantime, the handlers of the other subscribers
     ///   that relied on the request to set its watch.
-    fileprivate mutating func requeue(_ unsent: Session.Unsent, wasParked: Bool) -> [WatchTable.ResponseHandler] {
+    fileprivate mutating func requeue(_ unsent: Session.Unsent, from origin: Session.SendOrigin) -> [WatchTable
+        .ResponseHandler]
+    {
         if let watch = requests.removeAbandoned(unsent.id) { return watches.withdraw(watch) }
         guard requests.unmarkSent(unsent.id) else { return [] }
-        if wasParked { parked.prepend(unsent) } else { parked.append(unsent) }
+        switch origin {
+        case .parked: parked.prepend(unsent)
+        case .submitted: parked.append(unsent)
+        }
         return []
     }
 }

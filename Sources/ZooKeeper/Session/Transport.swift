@@ -58,3 +58,16 @@ package struct TransportError: Error, Hashable, Sendable {
         self.detail = detail
     }
 }
+
+extension TransportError {
+    /// The connection was lost, and a server may have executed the request.
+    static let lostInFlight: TransportError = TransportError(code: .connectionLost, mayBeExecuted: true)
+    /// The connection was lost before the transport had sent the request.
+    static let lostBeforeSending: TransportError = TransportError(code: .connectionLost, mayBeExecuted: false)
+
+    /// Whether this rejection of a request only means that the transport is about to report the end of its connection or
+    /// of the session.
+    var precedesConnectionEvent: Bool {
+        (code == .connectionLost && !mayBeExecuted) || code == .sessionExpired || code == .closed
+    }
+}

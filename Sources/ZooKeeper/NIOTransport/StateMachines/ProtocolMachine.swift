@@ -103,7 +103,7 @@ struct ProtocolMachine: Sendable {
         frames = FrameDecoder()
         outgoing = OutgoingPackets()
         for request in pending {
-            events.append(.completed(request.id, .failure(TransportError(code: .connectionLost, mayBeExecuted: true))))
+            events.append(.completed(request.id, .failure(.lostInFlight)))
         }
         pending = CircularBuffer()
         presented.removeAll { $0.id == nil }
@@ -112,7 +112,7 @@ struct ProtocolMachine: Sendable {
             if case .authenticate(let credential) = request {
                 presented.append((credential, id))
             } else {
-                events.append(.completed(id, .failure(TransportError(code: .connectionLost, mayBeExecuted: false))))
+                events.append(.completed(id, .failure(.lostBeforeSending)))
             }
         }
         if !presented.isEmpty { sendOrder.recordCredentialInFlight() }
@@ -151,7 +151,7 @@ struct ProtocolMachine: Sendable {
             if sendOrder.admit(request, id, pendingCount: pendingCount) { send(request, id) }
             return nil
         case .disconnected, .handshaking, .authenticating:
-            return TransportError(code: .connectionLost, mayBeExecuted: false)
+            return .lostBeforeSending
         case .closing, .ended: return TransportError(code: .closed, mayBeExecuted: false)
         }
     }
