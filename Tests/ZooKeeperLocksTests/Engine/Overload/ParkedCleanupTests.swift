@@ -33,7 +33,10 @@ import _ZooKeeperMutex
                 }
             }
             func parkedWrite() -> RequestID? {
-                session.core.withLock { $0.parked.first { $0.request.changesZnodes }?.id }
+                // The writes that fill the limit can be parked too, but are no deletes or transactions.
+                session.core.withLock {
+                    $0.parked.first { $0.request.changesZnodes && !$0.request.operations.isEmpty }?.id
+                }
             }
             try await waitUntil { parkedWrite() != nil }
             let id = try #require(parkedWrite())
