@@ -20,25 +20,19 @@ struct RequestBacklog {
 
     /// The bytes that a request counts as, so that one ``load`` expresses both limits.
     private static let loadPerRequest: Int = byteLimit / countLimit
-    /// A holder's limit at the start of a burst, before any response has shown the servers' speed.
-    static let initialHolderLimit: Int = byteLimit / 4
-    /// It takes half a second at 250 requests a second.
-    static let lowestHolderLimit: Int = byteLimit / 32
-    /// A smaller load says nothing about the servers' speed.
-    private static let quietLoad: Int = lowestHolderLimit / 2
 
     private var phase: Phase = .sending
     private var sentCount: Int = 0
     private var sentBytes: Int = 0
     /// The limit on the ``load`` while the session holds a lock. A session that holds none has no lease to lose.
-    private(set) var holderLimit: Int = Self.initialHolderLimit
+    var holderLimit: HolderLimit = HolderLimit()
     /// The size of the parked requests that were cancelled since the last purge.
     private var cancelledBytes: Int = 0
 
     /// The requests in flight, measured by their bytes or their number, whichever is closer to its limit.
     var load: Int { max(sentBytes, sentCount * Self.loadPerRequest) }
 
-    private func limit(forHolder isHolder: Bool) -> Int { isHolder ? holderLimit : Self.byteLimit }
+    private func limit(forHolder isHolder: Bool) -> Int { isHolder ? holderLimit.value : Self.byteLimit }
 
     func hasRoom(forHolder isHolder: Bool) -> Bool { load < limit(forHolder: isHolder) }
 
@@ -53,8 +47,7 @@ struct RequestBacklog {
 
     /// Records that a request is passed to the transport, and returns the load that includes it.
     mutating func add(_ size: Int32) -> Int32 {
-        // The next burst may have slower requests, or meet busier servers.
-        if phase == .sending, load < Self.quietLoad { holderLimit = min(holderLimit, Self.initialHolderLimit) }
+        if phase == .sending, load < HolderLimit.quietLoad { holderLimit.recordQuiet() }
         sentCount += 1
         sentBytes += Int(size)
         return Int32(clamping: load)
@@ -64,28 +57,6 @@ struct RequestBacklog {
     mutating func remove(_ size: Int32) {
         sentCount -= 1
         sentBytes -= Int(size)
-    }
-
-    /// Returns whether the response to a request that was sent with this load shows the servers' speed.
-    static func showsSpeed(_ load: Int32) -> Bool { load >= quietLoad }
-
-    /// Moves the holder's limit towards the load that the servers handle in 1/16 of the session timeout. A lease tolerates
-    /// about 1/10.
-    ///
-    /// - Parameters:
-    ///   - load: What ``add(_:)`` has returned for the request. Responses arrive in order, so all of that load was handled
-    ///     within `latency`.
-    ///   - latency: The time from sending the request until its response.
-    mutating func recordResponse(load: Int32, latency: Duration, sessionTimeout: Duration) {
-        let target = sessionTimeout / 16
-        // Buffers and idle servers make a small load look faster than a large one would be, so it may only quadruple.
-        let factor = target / max(latency, target / 4)
-        let estimate = Int(Double(load) * factor)
-        if latency > target {
-            holderLimit = max(Self.lowestHolderLimit, min(holderLimit, estimate))
-        } else {
-            holderLimit = min(Self.byteLimit, max(holderLimit, estimate))
-        }
     }
 
     mutating func recordParked() { if phase == .sending { phase = .parking } }

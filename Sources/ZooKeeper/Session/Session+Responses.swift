@@ -20,9 +20,7 @@ extension Session {
 
         let completed = core.withLock { core -> RequestTable.Details? in
             let removed = core.requests.remove(id, completion: &completion)
-            if isFromServer, let removed, RequestBacklog.showsSpeed(removed.load) {
-                core.recordSpeed(of: removed, at: now)
-            }
+            if isFromServer, let removed { core.recordSpeed(of: removed, at: now) }
             resumesSending = isFromServer && core.canResumeSending
             if isFromServer || (!isEvent && core.requests.count == 0) { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
@@ -62,9 +60,10 @@ extension Session.Core {
         if case .connected = connectionStatus { silence.recordResponse(at: now, pending: requests.count) }
     }
 
-    @inline(never) fileprivate mutating func recordSpeed(of request: RequestTable.Details, at now: Uptime) {
-        let latency = now - (request.resumed ?? request.start)
-        requests.backlog.recordResponse(load: request.load, latency: latency, sessionTimeout: timeout)
+    fileprivate mutating func recordSpeed(of request: RequestTable.Details, at now: Uptime) {
+        requests.backlog.holderLimit.recordResponse(
+            load: Int(request.load), isWrite: request.isWrite, sent: request.resumed ?? request.start, now: now,
+            sessionTimeout: timeout)
     }
 
     /// A response extends the lease even if its caller has stopped waiting, as most callers of an overloaded client have.

@@ -79,11 +79,10 @@ import Testing
             let request = inFlight.removeFirst()
             now = max(now, request.response)
             backlog.remove(size)
-            if RequestBacklog.showsSpeed(request.load) {
-                backlog.recordResponse(
-                    load: request.load, latency: .seconds(now - request.time),
-                    sessionTimeout: .seconds(Self.sessionTimeout))
-            }
+            backlog.holderLimit.recordResponse(
+                load: Int(request.load), isWrite: true, sent: .origin + .seconds(request.time),
+                now: .origin + .seconds(now),
+                sessionTimeout: .seconds(Self.sessionTimeout))
             return now - request.time
         }
     }
@@ -100,7 +99,7 @@ import Testing
 
     /// Runs until the requests that are in flight have completed, and the limit has had a few round trips to adapt.
     private func adapt(_ model: inout Model) {
-        let inFlight = Double(max(model.backlog.load, model.backlog.holderLimit)) / Double(max(model.size, 512))
+        let inFlight = Double(max(model.backlog.load, model.backlog.holderLimit.value)) / Double(max(model.size, 512))
         model.run(for: 2 * inFlight / model.rate + 1)
     }
 
@@ -147,17 +146,27 @@ import Testing
         expectSteadyState(&model)
     }
 
+    /// These round trips exceed the usual target, but a lease tolerates them.
+    @Test(arguments: [0.7, 0.8, 1.1], [false, true])
+    func limitGrowsDespiteALongRoundTrip(roundTrip: Double, beginsDuringBurst: Bool) {
+        var model = Model(rate: 20_000, roundTrip: beginsDuringBurst ? 0.15 : roundTrip)
+        model.run(for: 1)
+        model.roundTrip = roundTrip
+        model.run(for: beginsDuringBurst ? 60 : 8)
+        #expect(model.run(for: 10 * roundTrip).rate > model.attainableRate * 0.8)
+    }
+
     @Test func nextBurstRemembersASlowServerButNotAFastOne() {
         var slow = Model(rate: 250, roundTrip: 0.001)
         adapt(&slow)
         slow.becomeQuiet()
-        #expect(slow.backlog.holderLimit < RequestBacklog.initialHolderLimit / 4)
+        #expect(slow.backlog.holderLimit.value < HolderLimit.initial / 4)
 
         var fast = Model(rate: 20_000, roundTrip: 0.001)
         adapt(&fast)
-        #expect(fast.backlog.holderLimit == RequestBacklog.byteLimit)
+        #expect(fast.backlog.holderLimit.value == RequestBacklog.byteLimit)
         fast.becomeQuiet()
-        #expect(fast.backlog.holderLimit == RequestBacklog.initialHolderLimit)
+        #expect(fast.backlog.holderLimit.value == HolderLimit.initial)
     }
 
     @Test func sessionWithoutALockKeepsTheFixedLimit() {
