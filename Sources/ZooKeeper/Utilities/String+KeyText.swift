@@ -7,13 +7,18 @@ extension String {
         containsPEMText || mayBeBase64Key ? "<not shown, because it resembles a key instead of a path>" : self
     }
 
-    /// In Base64, DER starts with `M`, and PEM text with `LS0t`. The shortest key, for Ed25519, has 64 characters.
+    /// In Base64, DER starts with `M` and another capital letter, and PEM text with `LS0t`. The shortest key, for Ed25519,
+    /// has 64 characters.
     private var mayBeBase64Key: Bool {
-        let runs = filter { !$0.isWhitespace }.split { !$0.isBase64 }
-        return runs.contains { ($0.hasPrefix("M") || $0.hasPrefix("LS0t")) && $0.count >= 64 }
+        let unescaped = replacing(#"\n"#, with: "").replacing(#"\/"#, with: "/")
+        let runs = unescaped.filter { !$0.isWhitespace }.split { !$0.isBase64Digit }
+        return runs.contains { run in
+            let isDER = run.hasPrefix("M") && run.prefix(2).allSatisfy(\.isUppercase)
+            return (isDER || run.hasPrefix("LS0t")) && run.count >= 64
+        }
     }
 }
 
 extension Character {
-    fileprivate var isBase64: Bool { isASCII && (isLetter || isNumber || "+/=".contains(self)) }
+    fileprivate var isBase64Digit: Bool { isASCII && (isLetter || isNumber || "+/".contains(self)) }
 }

@@ -46,12 +46,18 @@ import Testing
     /// Such text could be a relative path, so it is not rejected.
     @Test(arguments: [
         keyBody, keyBody + "\r\n" + keyBody + "==\n", "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0t" + keyBody,
-        "\"\(keyBody)\"", keyBody + #"\n"# + keyBody, keyBody + "\n-----END PRIVATE KEY-----",
+        "\"\(keyBody)\"", keyBody + #"\n"# + keyBody, keyBody + "\n-----END PRIVATE KEY-----", "TLS_KEY=" + keyBody,
+        #"\n"# + keyBody, keyBody.replacing("/", with: #"\/"#),
     ])
     func base64KeyInPlaceOfAFileIsNotShown(text: String) throws {
         let tls = TLS(certificateFile: "/etc/shop/client.pem", keyFile: text)
         #expect(tls.description.contains("/etc/shop/client.pem") && !tls.description.contains("EXAMPLEKEY"))
         let failure = try #require(throws: ConnectionFailure.self) { try CertificateFile(text, role: "key file") }
         #expect(!"\(failure)".contains("EXAMPLEKEY"))
+    }
+
+    @Test func longPathIsShown() {
+        let path = "/etc/acme-Munich/production/services/payments/certificates/current/private/client.pem"
+        #expect(TLS(authorityFile: path).description.contains(path))
     }
 }
