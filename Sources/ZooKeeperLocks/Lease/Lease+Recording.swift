@@ -44,8 +44,12 @@ extension Lease {
             outcome.resolve(result)
         }
 
-        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: self)?.observe { outcome.resolve(nil) }
-        defer { enclosingLoss?.end() }
+        let bodyLoss = EnclosingLoss(in: RunningBody.enclosing, under: [], ignoring: self)?.observe {
+            outcome.resolve(nil)
+        }
+        defer { bodyLoss?.end() }
+        let watchdogLoss = Watchdog.afterEnclosingLoss(ignoring: self) { outcome.resolve(nil) }
+        defer { watchdogLoss?.end() }
         if limit == nil, await outcome.valueUnlessCancelled() == nil { stopWaiting() }
         return await outcome.value()
     }

@@ -100,18 +100,23 @@ import ZooKeeperTestKit
         await outer.close()
     }
 
-    @Test func runOnceReturnsItsResultAndStoresItInTheBackground() async throws {
+    @Test(arguments: [false, true])
+    func runOnceWaitsOnlyForAResponsiveServerToStoreItsResult(isResponsive: Bool) async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             let lease = try await client.lock("/outer").acquire()
             let once = try client.runOnce("/payment")
-            let result = try await lease.withWatchdog {
-                try await once.value { _ in
-                    lease.holder.endEarly(.heldTooLong)
-                    interceptor.setRule { _ in .pause }
-                    return [7]
+            // A slow machine must not make the responsive server miss the grace period.
+            let grace = isResponsive ? .seconds(30) : Watchdog.gracePeriod
+            let result = try? await Watchdog.$gracePeriod.withValue(grace) {
+                try await lease.withWatchdog {
+                    try await once.value { _ in
+                        lease.holder.endEarly(.heldTooLong)
+                        if !isResponsive { interceptor.setRule { _ in .pause } }
+                        return [7]
+                    }
                 }
             }
-            #expect(result == [7])
+            #expect(result == (isResponsive ? [7] : nil))
             interceptor.resume()
             try await waitUntil { try await once.current() == [7] }
             await lease.release()

@@ -47,12 +47,12 @@ final class EnclosingLoss: Sendable {
     private init(_ sources: [Source]) { state = Locked(State(sources: sources)) }
 
     /// Returns the object for a call from the current task. It allocates nothing outside a body or a watchdog's closure.
-    @inline(never) static func ofCurrentTask(
-        in bodies: [RunningBody.Enclosing] = RunningBody.enclosing, ignoring ignored: Lease? = nil
-    ) -> EnclosingLoss? {
+    @inline(never) static func ofCurrentTask(in bodies: [RunningBody.Enclosing] = RunningBody.enclosing)
+        -> EnclosingLoss?
+    {
         let watchdogs = Watchdog.enclosing
         if bodies.isEmpty, watchdogs.isEmpty { return nil }
-        return EnclosingLoss(in: bodies, under: watchdogs, ignoring: ignored)
+        return EnclosingLoss(in: bodies, under: watchdogs, ignoring: nil)
     }
 
     /// Calls `stopWaiting` on each loss, and immediately after an earlier one. ``end()`` must be called afterwards.

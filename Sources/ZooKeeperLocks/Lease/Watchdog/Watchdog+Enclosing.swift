@@ -19,8 +19,26 @@ extension Watchdog {
     /// It omits the stopped watchdogs, which would accumulate if each closure started the task of the next.
     private var chain: [Watchdog] { Self.enclosing.filter(\.isRunning) + [self] }
 
-    /// Whether a running watchdog around the current task has lost its lock.
-    static var hasEnclosingLoss: Bool { enclosing.contains { $0.lease?.holder.withHoldState(\.loss) != nil } }
+    /// How long a write that has a lasting effect is still awaited after a loss, so that a responsive server's result
+    /// reaches the caller. The kill can be only 100 ms away. Only tests change it.
+    @TaskLocal static var gracePeriod: Duration = .milliseconds(25)
+
+    private var isRunningAfterLoss: Bool { lease?.holder.withHoldState(\.loss) != nil }
+
+    /// Calls `stopWaiting` if a watchdog around the current task has lost its lock, and is still running after the grace
+    /// period. ``EnclosingLoss/end()`` must be called on the result.
+    static func afterEnclosingLoss(ignoring ignored: Lease? = nil, _ stopWaiting: @escaping @Sendable () -> Void)
+        -> EnclosingLoss?
+    {
+        let watchdogs = enclosing
+        if watchdogs.isEmpty { return nil }
+        let grace = gracePeriod
+        return EnclosingLoss(in: [], under: watchdogs, ignoring: ignored)?.observe {
+            TimerThread.shared.schedule(at: .now + grace) {
+                if watchdogs.contains(where: \.isRunningAfterLoss) { stopWaiting() }
+            }
+        }
+    }
 
     /// Returns a handler that does nothing once this watchdog has stopped.
     func whileRunning(_ handler: LossHandler) -> LossHandler {
@@ -29,7 +47,7 @@ extension Watchdog {
     }
 
     /// Runs `cleanup` despite a cancellation, and waits for it unless a watchdog around the current task loses its lock.
-    /// The client's shutdown then waits for it instead.
+    /// The client's shutdown then waits briefly for it instead.
     ///
     /// - Returns: `nil` if the cleanup continues in the background.
     @discardableResult
@@ -44,7 +62,7 @@ extension Watchdog {
             if let shutdownDelay { session?.removeObserver(shutdownDelay) }
             outcome.resolve(value)
         }
-        let loss = EnclosingLoss(in: [], under: enclosing, ignoring: nil)?.observe { outcome.resolve(nil) }
+        let loss = afterEnclosingLoss { outcome.resolve(nil) }
         defer { loss?.end() }
         return await outcome.value()
     }

@@ -10,8 +10,8 @@ extension RunOnce {
 
     /// Publishes the result of a computation.
     ///
-    /// - Returns: `false` if the result was invalidated in the meantime. `true` if it was stored, or if the caller
-    ///   receives the result although the write has failed or continues in the background.
+    /// - Returns: `false` if the result was invalidated in the meantime. `true` if it was stored, or if the write failed
+    ///   with an error after which the caller still receives the result.
     func store(_ bytes: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(LockError) -> Bool {
         let outcome = await lease.record(waitingFor: client.behavior.storageWait, andWhileHeld: true) {
             () async throws(LockError) in
@@ -20,8 +20,6 @@ extension RunOnce {
         guard let outcome else {
             // A loss or a cancellation has ended the wait, and the write continues in the background.
             try lease.checkHeld()
-            // A watchdog's loss cancels no task, and the work is done.
-            if !Task.isCancelled, Watchdog.hasEnclosingLoss { return true }
             throw .cancelled(path)
         }
         switch outcome {
