@@ -67,7 +67,9 @@ extension ZooKeeperClient {
         guard !isAwaitedByOwnBody else { return shutDownInBackground() }
         _ = beginShutdown(.draining)
         let reminder = TimerThread.shared.schedule(at: .now + sessionTimeout) { [logger = configuration.logger] in
-            logger.report(.warning, "the shutdown is still waiting for holders to release their locks")
+            logger.report(
+                .warning,
+                "the shutdown is still waiting for holders to release their locks, or for records of finished work")
         }
         let bodies = await bodiesThatMayAwait {
             // If the session expires in the meantime, the client opens another one, which has to be drained too.

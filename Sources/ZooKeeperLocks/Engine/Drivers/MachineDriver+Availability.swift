@@ -62,7 +62,8 @@ extension MachineDriver {
                     step { $0.handle(result, of: query, &$1, until: expiry) }
                 }
             }
-            services.listings.list(path(ofQueue: queue), in: session, within: client.configuration.requestTimeout) {
+            let listings = session.hasRequestBacklog ? services.firmListings : services.listings
+            listings.list(path(ofQueue: queue), in: session, within: client.configuration.requestTimeout) {
                 let listing = try? $0.get().read { self.shareListing(QueueListing($0), in: services) }
                 step { $0.handle(listing, ofQueue: queue, $1, at: .now) }
             }

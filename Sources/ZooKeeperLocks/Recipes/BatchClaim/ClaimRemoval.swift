@@ -29,11 +29,16 @@ struct ClaimRemoval: Sendable {
     /// With pauses that double from 20 ms, these attempts take about five seconds.
     private static let maximumBlockedAttempts = 8
 
-    /// Releases several items.
+    /// Releases items of one session, and makes its shutdown wait for that.
     ///
     /// - Parameter done: Called once, when the last removal has finished.
     static func start(_ removals: [ClaimRemoval], _ done: @escaping @Sendable () -> Void = {}) {
-        start(removals[...], done)
+        guard let session = removals.first?.session else { return done() }
+        let endCleanup = session.delayShutdownForCleanup(recordsWork: removals.contains(where: \.cleanly))
+        start(removals[...]) {
+            endCleanup()
+            done()
+        }
     }
 
     private static func start(_ removals: ArraySlice<ClaimRemoval>, _ done: @escaping @Sendable () -> Void) {
@@ -42,12 +47,14 @@ struct ClaimRemoval: Sendable {
         let remaining = removals.dropFirst(maximumInFlight)
         let count = Countdown(first.count)
         for removal in first {
-            removal.start { if count.decrement() { start(remaining, done) } }
+            removal.submitRelease { if count.decrement() { start(remaining, done) } }
         }
     }
 
+    func start() { Self.start([self]) }
+
     /// - Parameter done: Called once.
-    func start(_ done: @escaping @Sendable () -> Void = {}) {
+    private func submitRelease(_ done: @escaping @Sendable () -> Void) {
         submit(paths.release(version, cleanly: cleanly), done)
     }
 
@@ -86,7 +93,8 @@ struct ClaimRemoval: Sendable {
             var next = self
             next.blockedAttempts += 1
             next.cleanly = blockedAttempts < Self.maximumBlockedAttempts
-            TimerThread.shared.schedule(at: .now + .milliseconds(20 << blockedAttempts)) { [next] in next.start(done)
+            TimerThread.shared.schedule(at: .now + .milliseconds(20 << blockedAttempts)) { [next] in
+                next.submitRelease(done)
             }
         case (.connectionLost, _), (.requestTimedOut, _): submit(operations, done)
         case (let code, _) where code.isBusy:
@@ -116,7 +124,7 @@ extension ClaimRemoval {
                 return done()
             }
             if case .ended = session.connectionStatus { return done() }
-            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { retry.start(done) }
+            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { retry.submitRelease(done) }
         }
         session.submit(.exists(paths.claim, watch: nil), deadline: deadline) { result in
             guard case .success(.stat(let stat)) = result else { return ended(result, retry: self) }

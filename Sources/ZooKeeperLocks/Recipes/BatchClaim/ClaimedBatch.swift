@@ -236,9 +236,7 @@ public final class ClaimedBatch: Sendable {
     @discardableResult private func remove(_ removals: [ClaimRemoval]) -> Promise<Void>? {
         guard !removals.isEmpty else { return nil }
         let done = Promise<Void>()
-        let endCleanup = session.delayShutdownForCleanup(recordsWork: removals.contains(where: \.cleanly))
         ClaimRemoval.start(removals) { [self] in
-            endCleanup()
             let holdsNothing = core.withLock { core in
                 core.releasesInFlight -= 1
                 return !core.holdsAnyItem

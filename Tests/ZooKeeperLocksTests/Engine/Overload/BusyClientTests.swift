@@ -141,6 +141,27 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func endedTriesOnABusyLockAreNotRetained() async throws {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { other, _ in
+            let holder = try await other.lock("/r").acquire()
+            try await ensemble.with(OverloadedLink.configuration) { client, requests in
+                let session = try #require(client.currentSession)
+                // After a try has found the lock busy, the next ones list the queue instead of entering it.
+                try await waitUntil {
+                    do { return try await client.lock("/r").tryAcquire() == nil } catch { return false }
+                }
+                try await waitUntil { session.core.withLock { $0.requests.count } == 0 }
+                _ = try OverloadedLink(of: client, requests)
+                await withDiscardingTaskGroup { tasks in
+                    for _ in 0..<10 { tasks.addTask { _ = try? await client.lock("/r").tryAcquire() } }
+                }
+                try await waitUntil(within: .seconds(60)) { session.core.withLock { $0.requests.count } == 12 }
+            }
+            await holder.release()
+        }
+    }
+
     @Test func applicationsOwnRequestsStillTimeOut() async throws {
         try await InterceptedEnsemble().with(OverloadedLink.configuration) { client, requests in
             _ = try await client.runOnce("/result").run { _ in

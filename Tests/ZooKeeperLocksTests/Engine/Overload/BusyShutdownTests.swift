@@ -97,4 +97,56 @@ import ZooKeeperTestKit
             #expect(sent.map(\.operation) == (isFinished ? ["commit", "commit"] : []))
         }
     }
+
+    /// The claims reach the server only after their call has been cancelled.
+    @Test func shutdownWaitsUntilUnusedClaimsAreReleased() async throws {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { other, _ in
+            // The first claim creates the paths.
+            try await other.batchClaim("/r").withBatch(of: ["a"], upTo: 1) { _ in }
+            try await ensemble.with { client, requests in
+                let (standby, _) = try #require(client.currentSession).observe(delaysShutdown: true) { _ in }
+                defer { client.currentSession?.removeObserver(standby) }
+                requests.setRule { $0.changesZnodes ? .pause : .forward }
+                let call = Task { try await client.batchClaim("/r").withBatch(of: ["a"], upTo: 1) { _ in } }
+                try await waitUntil { requests.held.contains(where: \.changesZnodes) }
+                let link = try OverloadedLink(of: client, requests)
+                link.fill(upTo: 900)
+                call.cancel()
+                await link.run {
+                    _ = await call.result
+                    await client.shutDown()
+                }
+            }
+            let attempts = try await other.batchClaim("/r").withBatch(of: ["a"], upTo: 1) { $0.items.map(\.attempt) }
+            #expect(attempts == [1])
+        }
+    }
+
+    /// The server keeps responding, but the call's read never leaves the backlog.
+    @Test func callThatHoldsNothingDoesNotOutwaitAShutdown() async throws {
+        try await InterceptedEnsemble().with(OverloadedLink.configuration) { client, requests in
+            let session = try #require(client.currentSession)
+            let (standby, _) = session.observe(delaysShutdown: true) { _ in }
+            defer { session.removeObserver(standby) }
+            let link = try OverloadedLink(of: client, requests)
+            link.fill(upTo: 30_000)
+            let outcome = Promise<LockError?>()
+            Task {
+                let result = await Task { try await client.runOnce("/r").run { _ in } }.result
+                if case .failure(let error) = result {
+                    outcome.resolve(error as? LockError)
+                } else {
+                    outcome.resolve(nil)
+                }
+            }
+            try await link.run {
+                client.shutdownStage.withLock { $0 = .draining }
+                _ = session.beginShutdown(.draining)
+                try await waitUntil(within: .seconds(60)) { outcome.current != nil }
+                #expect(await outcome.value()?.category == .shuttingDown)
+                await client.close()
+            }
+        }
+    }
 }

@@ -10,7 +10,9 @@ final class SessionServices: Sendable {
     /// Up to four requests are in flight before writes are grouped. A few concurrent locks therefore never wait for
     /// each other, and the client can prepare one transaction while the servers execute another.
     let writes = GroupCommitDriver(window: 4)
-    let listings = SharedListings()
+    let listings = SharedListings(keepsPlace: true)
+    /// For calls that do not wait, behind a backlog. A listing that kept its place would retain all that end meanwhile.
+    let firmListings: SharedListings = SharedListings(keepsPlace: false)
     let verifications = SharedVerifications()
     let fastPaths = FastPaths()
     let localHandoff = LocalHandoff()

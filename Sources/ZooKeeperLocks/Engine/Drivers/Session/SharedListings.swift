@@ -47,7 +47,15 @@ final class SharedListings: Sendable {
         var unsubmittedCount = 0
     }
 
+    private let keepsPlace: Bool
     private let state = Locked(State())
+
+    /// - Parameter keepsPlace: Whether the listings keep their place in a backlog; see ``RequestDeadline``.
+    init(keepsPlace: Bool) { self.keepsPlace = keepsPlace }
+
+    private func deadline(after timeout: Duration) -> RequestDeadline {
+        keepsPlace ? .keepingPlace(after: timeout) : .firm(after: timeout)
+    }
 
     var isIdle: Bool { state.withLock { $0.listings.isEmpty } }
 
@@ -77,7 +85,7 @@ final class SharedListings: Sendable {
         }
         if isFirst { list(path, in: session, within: timeout, for: handler, and: []) }
         if isSeparate {
-            session.submit(.children(path, watch: nil), deadline: .keepingPlace(after: timeout)) {
+            session.submit(.children(path, watch: nil), deadline: deadline(after: timeout)) {
                 handler($0.childList)
             }
         }
@@ -88,7 +96,7 @@ final class SharedListings: Sendable {
         _ path: NodePath, in session: Session, within timeout: Duration, for first: @escaping Handler,
         and others: [Handler]
     ) {
-        session.submit(.children(path, watch: nil), deadline: .keepingPlace(after: timeout)) { [self] result in
+        session.submit(.children(path, watch: nil), deadline: deadline(after: timeout)) { [self] result in
             let listing = state.withLock { state in
                 let listing = state.listings.change(path) { known in
                     let listing = known ?? Listing()

@@ -63,7 +63,7 @@ extension CallPlan {
     }
 
     /// Runs `requests`. A graceful shutdown lets them finish while the servers respond, and otherwise ends the call like a
-    /// wait in a queue.
+    /// wait in a queue. Behind a backlog, they get one request timeout, because they may keep their place indefinitely.
     ///
     /// - Parameters:
     ///   - immediately: Whether a shutdown ends the call even if the servers respond.
@@ -92,10 +92,12 @@ extension CallPlan {
             guard hasEnded.current == nil else { return }
             group.addTask {
                 // No event reports a silence. A wait in a queue gives the servers the same time.
+                let backlogLimit = ContinuousClock.now + client.configuration.requestTimeout
                 var pause = immediately ? Duration.zero : .milliseconds(100)
                 while (try? await Task.sleep(for: exchange(&pause, with: .milliseconds(100)))) != nil {
                     let isSilent = client.state != .connected || client.silence >= Contender.cleanupTimeout
-                    if exemption.endsWait(on: client), immediately || isSilent { hasEnded.resolve(()) }
+                    let isOverdue = .now >= backlogLimit && client.currentSession?.hasRequestBacklog == true
+                    if exemption.endsWait(on: client), immediately || isSilent || isOverdue { hasEnded.resolve(()) }
                     if let session = client.currentSession { await client.sleep(until: Promise(), in: session) }
                 }
             }
