@@ -11,27 +11,26 @@ struct HolderLimit {
     static let quietLoad: Int = lowest / 2
 
     private(set) var value: Int = Self.initial
-    /// The shortest recent latency of a write that even the lowest limit would have allowed. No limit can reduce it.
-    private var base: (latency: Duration, expiry: Uptime) = (.zero, .origin)
+    /// The latency of the latest request that even the lowest limit would have allowed. No limit can reduce it.
+    private var baseLatency: Duration = .zero
 
     /// Forgets that the servers were fast, because the next burst may have slower requests, or meet busier servers.
     mutating func recordQuiet() { value = min(value, Self.initial) }
 
     /// - Parameters:
+    ///   - size: The request's ``Request/bufferedSize``.
     ///   - load: The load when the request was sent, including that request.
-    ///   - sent: When it was sent.
-    mutating func recordResponse(load: Int, isWrite: Bool, sent: Uptime, now: Uptime, sessionTimeout: Duration) {
-        let latency = now - sent
-        // An older value expires, so that the base can also rise.
-        if isWrite, load <= Self.lowest, base.expiry <= now || latency < base.latency {
-            base = (latency, now + sessionTimeout)
-        }
+    ///   - latency: The time from then until its response.
+    mutating func recordResponse(size: Int, load: Int, latency: Duration, sessionTimeout: Duration) {
+        // The latency of a large request mostly shows the link's bandwidth.
+        if load - size < Self.lowest, size <= 2 * Self.lowest { baseLatency = latency }
         if load >= Self.quietLoad { adapt(to: load, latency: latency, target: target(sessionTimeout)) }
     }
 
-    /// A lease tolerates about 1/10 of the session timeout. A target below the base would only reduce the rate.
+    /// A lease tolerates about 1/10 of the session timeout. A target below the base latency would only reduce the rate.
     private func target(_ sessionTimeout: Duration) -> Duration {
-        let unavoidable = min(base.latency, sessionTimeout / 10)
+        // A pause of the servers can inflate the base latency for the rest of a burst.
+        let unavoidable = min(baseLatency, sessionTimeout / 12)
         return max(sessionTimeout / 16, unavoidable + sessionTimeout / 32)
     }
 

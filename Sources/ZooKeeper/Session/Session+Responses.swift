@@ -61,9 +61,9 @@ extension Session.Core {
     }
 
     fileprivate mutating func recordSpeed(of request: RequestTable.Details, at now: Uptime) {
+        let latency = now - (request.resumed ?? request.start)
         requests.backlog.holderLimit.recordResponse(
-            load: Int(request.load), isWrite: request.isWrite, sent: request.resumed ?? request.start, now: now,
-            sessionTimeout: timeout)
+            size: Int(request.size), load: Int(request.load), latency: latency, sessionTimeout: timeout)
     }
 
     /// A response extends the lease even if its caller has stopped waiting, as most callers of an overloaded client have.

@@ -80,8 +80,7 @@ import Testing
             now = max(now, request.response)
             backlog.remove(size)
             backlog.holderLimit.recordResponse(
-                load: Int(request.load), isWrite: true, sent: .origin + .seconds(request.time),
-                now: .origin + .seconds(now),
+                size: Int(size), load: Int(request.load), latency: .seconds(now - request.time),
                 sessionTimeout: .seconds(Self.sessionTimeout))
             return now - request.time
         }
@@ -152,8 +151,18 @@ import Testing
         var model = Model(rate: 20_000, roundTrip: beginsDuringBurst ? 0.15 : roundTrip)
         model.run(for: 1)
         model.roundTrip = roundTrip
-        model.run(for: beginsDuringBurst ? 60 : 8)
+        model.run(for: beginsDuringBurst ? 25 : 10)
         #expect(model.run(for: 10 * roundTrip).rate > model.attainableRate * 0.8)
+    }
+
+    @Test(arguments: [300, 100_000]) func burstThatFollowsARiseOfTheRoundTripIsNotSlowedDown(size: Int32) {
+        var model = Model(rate: 20_000, roundTrip: 0.001)
+        model.size = size
+        model.run(for: 0.1)
+        model.becomeQuiet()
+        model.roundTrip = 0.8
+        model.run(for: 5)
+        #expect(model.backlog.holderLimit.value == RequestBacklog.byteLimit)
     }
 
     @Test func nextBurstRemembersASlowServerButNotAFastOne() {
