@@ -105,16 +105,15 @@ import ZooKeeperTestKit
             // The first claim creates the paths.
             try await other.batchClaim("/r").withBatch(of: ["a"], upTo: 1) { _ in }
             try await ensemble.with { client, requests in
-                let (standby, _) = try #require(client.currentSession).observe(delaysShutdown: true) { _ in }
-                defer { client.currentSession?.removeObserver(standby) }
                 requests.setRule { $0.changesZnodes ? .pause : .forward }
                 let call = Task { try await client.batchClaim("/r").withBatch(of: ["a"], upTo: 1) { _ in } }
                 try await waitUntil { requests.held.contains(where: \.changesZnodes) }
                 let link = try OverloadedLink(of: client, requests)
                 link.fill(upTo: 900)
                 call.cancel()
-                await link.run {
+                try await link.run {
                     _ = await call.result
+                    try await waitUntil { hasParkedWrite(client) }
                     await client.shutDown()
                 }
             }

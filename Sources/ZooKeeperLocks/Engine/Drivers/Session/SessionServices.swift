@@ -67,7 +67,11 @@ extension Session {
             }
         }
         count(1)
-        return { count(-1) }
+        let observer = recordsWork ? observe(delaysShutdown: true) { _ in }.0 : nil
+        return { [self] in
+            count(-1)
+            if let observer { removeObserver(observer) }
+        }
     }
 
     /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block

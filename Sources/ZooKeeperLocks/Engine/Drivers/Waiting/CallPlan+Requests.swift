@@ -8,7 +8,7 @@ extension CallPlan {
         with client: ZooKeeperClient, on path: NodePath, holding lease: Lease? = nil,
         _ request: @escaping @Sendable () async throws(ZooKeeperError) -> Value
     ) async throws(LockError) -> Value {
-        try await Self.endingAtShutdown(of: client, on: path) { () async throws(LockError) in
+        try await Self.endingAtShutdown(of: client, on: path, keepsPlace: true) { () async throws(LockError) in
             try await retry(with: client, on: path, holding: lease, request)
         }
     }
@@ -63,14 +63,16 @@ extension CallPlan {
     }
 
     /// Runs `requests`. A graceful shutdown lets them finish while the servers respond, and otherwise ends the call like a
-    /// wait in a queue. Behind a backlog, they get one request timeout, because they may keep their place indefinitely.
+    /// wait in a queue.
     ///
     /// - Parameters:
     ///   - immediately: Whether a shutdown ends the call even if the servers respond.
+    ///   - keepsPlace: Whether the requests can stay in a backlog beyond the request timeout. A
+    ///     shutdown then gives them only that long.
     ///   - exemption: Replaces the exemption of the calling task.
     static func endingAtShutdown<Value: Sendable>(
         of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", immediately: Bool = false,
-        exemption: ShutdownExemption? = nil,
+        keepsPlace: Bool = false, exemption: ShutdownExemption? = nil,
         _ requests: @escaping @Sendable () async throws(LockError) -> Value
     ) async throws(LockError) -> Value {
         let exemption = exemption ?? ShutdownExemption(for: [path], on: client)
@@ -96,7 +98,8 @@ extension CallPlan {
                 var pause = immediately ? Duration.zero : .milliseconds(100)
                 while (try? await Task.sleep(for: exchange(&pause, with: .milliseconds(100)))) != nil {
                     let isSilent = client.state != .connected || client.silence >= Contender.cleanupTimeout
-                    let isOverdue = .now >= backlogLimit && client.currentSession?.hasRequestBacklog == true
+                    let isOverdue =
+                        keepsPlace && .now >= backlogLimit && client.currentSession?.hasRequestBacklog == true
                     if exemption.endsWait(on: client), immediately || isSilent || isOverdue { hasEnded.resolve(()) }
                     if let session = client.currentSession { await client.sleep(until: Promise(), in: session) }
                 }
