@@ -82,7 +82,7 @@ import ZooKeeper
             ([], ["ZKLOCK_TLS_KEY_PASSWORD": "secret"], "ZKLOCK_TLS_KEY_PASSWORD needs a client certificate"),
             (["--tls-cert", first], ["ZKLOCK_TLS_KEY": "-----BEGIN PRIVATE KEY-----\nsecret"], "PEM text"),
             (
-                ["--tls-cert", first], ["ZKLOCK_TLS_KEY": "M" + String(repeating: "secret", count: 20)],
+                ["--tls-cert", first], ["ZKLOCK_TLS_KEY": "MI" + String(repeating: "secret", count: 20)],
                 "resembles a key"
             ),
             (["--tls-cert", first, "--tls-key-password-file", "/dev/null"], [:], "/dev/null has no password"),
