@@ -2,8 +2,7 @@
 ///
 /// A server executes a session's requests in order, and a transport cannot take one back. A heartbeat therefore waits for
 /// all requests in flight, even those whose callers have stopped waiting. At the limit, the session parks new requests,
-/// so that a heartbeat can pass them, and a cancellation or a timeout can discard them. While the session holds a lock,
-/// the limit follows the servers' speed.
+/// so that a heartbeat can pass them, and a cancellation or a timeout can discard them.
 struct RequestBacklog {
     private enum Phase {
         case sending
@@ -18,26 +17,19 @@ struct RequestBacklog {
     /// The limit on the sum of ``Request/bufferedSize``. The last request may exceed it, so that one of any size fits.
     static let byteLimit: Int = 2 << 20
 
-    /// The bytes that a request counts as, so that one ``load`` expresses both limits.
-    private static let loadPerRequest: Int = byteLimit / countLimit
+    /// Sending one parked request for each response would cost a system call and a packet for almost every request.
+    private static let batchSize: Int = 512
 
     private var phase: Phase = .sending
     private var sentCount: Int = 0
     private var sentBytes: Int = 0
-    /// The limit on the ``load`` while the session holds a lock. A session that holds none has no lease to lose.
-    var holderLimit: HolderLimit = HolderLimit()
     /// The size of the parked requests that were cancelled since the last purge.
     private var cancelledBytes: Int = 0
 
-    /// The requests in flight, measured by their bytes or their number, whichever is closer to its limit.
-    var load: Int { max(sentBytes, sentCount * Self.loadPerRequest) }
+    var hasRoom: Bool { sentCount < Self.countLimit && sentBytes < Self.byteLimit }
 
-    private func limit(forHolder isHolder: Bool) -> Int { isHolder ? holderLimit.value : Self.byteLimit }
-
-    func hasRoom(forHolder isHolder: Bool) -> Bool { load < limit(forHolder: isHolder) }
-
-    /// Returns whether new requests must be parked even if the session is connected.
-    func parksRequests(forHolder isHolder: Bool) -> Bool { phase != .sending || !hasRoom(forHolder: isHolder) }
+    /// Whether new requests must be parked even if the session is connected.
+    var parksRequests: Bool { phase != .sending || !hasRoom }
 
     /// Whether requests are parked although no response is due that would resume them.
     var isStalled: Bool { phase == .parking && sentCount == 0 }
@@ -45,12 +37,10 @@ struct RequestBacklog {
     /// Whether more is in flight than the renewal of the lease can account for.
     var isBusy: Bool { sentCount > 8 || sentBytes > 128 << 10 }
 
-    /// Records that a request is passed to the transport, and returns the load that includes it.
-    mutating func add(_ size: Int32) -> Int32 {
-        if phase == .sending, load < HolderLimit.quietLoad { holderLimit.recordQuiet() }
+    /// Records that a request is passed to the transport.
+    mutating func add(_ size: Int32) {
         sentCount += 1
         sentBytes += Int(size)
-        return Int32(clamping: load)
     }
 
     /// Records that the transport has completed or rejected a request.
@@ -61,13 +51,8 @@ struct RequestBacklog {
 
     mutating func recordParked() { if phase == .sending { phase = .parking } }
 
-    /// Returns whether the session should send parked requests now, if it is connected.
-    func canResume(forHolder isHolder: Bool) -> Bool {
-        guard phase == .parking, hasRoom(forHolder: isHolder) else { return false }
-        // Sending one parked request for each response would cost a system call and a packet for almost every request.
-        let limit = limit(forHolder: isHolder)
-        return sentCount * Self.loadPerRequest <= limit - limit / 8
-    }
+    /// Whether the session should send parked requests now, if it is connected.
+    var canResume: Bool { phase == .parking && hasRoom && sentCount <= Self.countLimit - Self.batchSize }
 
     mutating func beginResuming() { phase = .resuming }
 

@@ -34,8 +34,6 @@ struct RequestTable {
         var hasPassedParkedRequests: Bool = false
         /// See ``Request/bufferedSize``.
         var size: Int32 = 0
-        /// The session's ``RequestBacklog/load`` when the request was sent.
-        var load: Int32 = 0
         var watch: WatchID?
 
         /// Only a credential has no size, and so does not count towards the limit on requests in flight.
@@ -88,22 +86,20 @@ struct RequestTable {
             _ = slots.remove(id.key)
             return false
         }
-        var entry = entry
-        add(&entry.details)
+        add(entry.details)
         slots[id.key] = .waiting(entry)
         return true
     }
 
     /// Adds a request that cannot be cancelled.
     mutating func insert(_ entry: Entry) -> RequestID {
-        var entry = entry
-        add(&entry.details)
+        add(entry.details)
         return RequestID(key: slots.insert(.waiting(entry)))
     }
 
-    private mutating func add(_ details: inout Details) {
+    private mutating func add(_ details: Details) {
         size += Int(details.size)
-        if details.countsAsInFlight { details.load = backlog.add(details.size) }
+        if details.countsAsInFlight { backlog.add(details.size) }
     }
 
     private mutating func subtract(_ details: Details) {
@@ -116,7 +112,7 @@ struct RequestTable {
         guard case .waiting(var entry) = slots[id.key] else { return false }
         entry.details.isSent = true
         entry.details.resumed = .now
-        if entry.details.countsAsInFlight { entry.details.load = backlog.add(entry.details.size) }
+        if entry.details.countsAsInFlight { backlog.add(entry.details.size) }
         slots[id.key] = .waiting(entry)
         return true
     }

@@ -20,8 +20,7 @@ extension Session {
 
         let completed = core.withLock { core -> RequestTable.Details? in
             let removed = core.requests.remove(id, completion: &completion)
-            if isFromServer, let removed { core.recordSpeed(of: removed, at: now) }
-            resumesSending = isFromServer && core.canResumeSending
+            resumesSending = core.requests.backlog.canResume && isFromServer && core.hasUsableConnection
             if isFromServer || (!isEvent && core.requests.count == 0) { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
 
@@ -58,12 +57,6 @@ extension Session {
 extension Session.Core {
     mutating func recordResponse(at now: Uptime) {
         if case .connected = connectionStatus { silence.recordResponse(at: now, pending: requests.count) }
-    }
-
-    fileprivate mutating func recordSpeed(of request: RequestTable.Details, at now: Uptime) {
-        let latency = now - (request.resumed ?? request.start)
-        requests.backlog.holderLimit.recordResponse(
-            size: Int(request.size), load: Int(request.load), latency: latency, sessionTimeout: timeout)
     }
 
     /// A response extends the lease even if its caller has stopped waiting, as most callers of an overloaded client have.

@@ -189,13 +189,9 @@ extension Session.Core {
         if case .connected = connectionStatus { !lease.isReconnecting } else { false }
     }
 
-    private var isHolder: Bool { lease.grantCount > 0 }
+    var hasRequestBacklog: Bool { hasUsableConnection && requests.backlog.parksRequests }
 
-    var hasRequestBacklog: Bool { hasUsableConnection && requests.backlog.parksRequests(forHolder: isHolder) }
-
-    var sendsRequests: Bool { hasUsableConnection && !requests.backlog.parksRequests(forHolder: isHolder) }
-
-    var canResumeSending: Bool { requests.backlog.canResume(forHolder: isHolder) && hasUsableConnection }
+    var sendsRequests: Bool { hasUsableConnection && !requests.backlog.parksRequests }
 
     /// Whether there is a backlog, and the server keeps responding to the requests ahead of it.
     func isBacklogMoving(at now: Uptime) -> Bool { hasRequestBacklog && silence.length(at: now) < timeout / 4 }
@@ -212,7 +208,7 @@ extension Session.Core {
     /// `nil`, because there is no such request or no room.
     fileprivate mutating func takeNextParked() -> Session.Unsent? {
         requests.backlog.beginResuming()
-        while requests.backlog.hasRoom(forHolder: isHolder), let next = parked.popFirst() {
+        while requests.backlog.hasRoom, let next = parked.popFirst() {
             if requests.markSent(next.id) { return next }
         }
         requests.backlog.finishResuming(hasParkedRequests: !parked.isEmpty)
@@ -225,9 +221,9 @@ extension Session.Core {
     ///
     /// - Returns: If the request's caller has stopped waiting in the meantime, the handlers of the other subscribers
     ///   that relied on the request to set its watch.
-    fileprivate mutating func requeue(_ unsent: Session.Unsent, from origin: Session.SendOrigin) -> [WatchTable
-        .ResponseHandler]
-    {
+    fileprivate mutating func requeue(
+        _ unsent: Session.Unsent, from origin: Session.SendOrigin
+    ) -> [WatchTable.ResponseHandler] {
         if let watch = requests.removeAbandoned(unsent.id) { return watches.withdraw(watch) }
         guard requests.unmarkSent(unsent.id) else { return [] }
         switch origin {

@@ -43,10 +43,9 @@ import _ZooKeeperMutex
     @Test func onlyAHeartbeatExceedsTheLimitBeforeAndAfterAReconnect() async throws {
         submit(read, count: 3 * RequestBacklog.countLimit)
         _ = session.startMonitoring(.root) { _ in }
-        // The grant precedes only the second connection's requests.
-        for limit in [RequestBacklog.countLimit, RequestBacklog.countLimit / 4] {
+        for _ in 0..<2 {
             try await waitUntil { sent.last?.isWrite == true }
-            #expect(sent.count == limit + 1)
+            #expect(sent.count == RequestBacklog.countLimit + 1)
             completeSent(with: .failure(lost))
             session.connectionChanged(.disconnected)
             connect()
@@ -159,24 +158,6 @@ import _ZooKeeperMutex
         completeSent()
         #expect(sent.isEmpty)
         #expect(session.silenceClock.start == nil)
-    }
-
-    @Test func holderStartsWithAQuarterOfTheLimitUntilItsGrantEnds() {
-        let grant = session.startMonitoring(.root) { _ in }
-        fill()
-        #expect(sent.count { !$0.isWrite } <= RequestBacklog.countLimit / 4)
-
-        session.stopMonitoring(grant)
-        let first = transport.requests.withLock { $0.removeFirst() }
-        session.complete(first.id, .success(.done))
-        #expect(session.core.withLock { $0.parked.isEmpty })
-    }
-
-    @Test func holdersLimitGrowsWithPromptResponses() {
-        _ = session.startMonitoring(.root) { _ in }
-        submit(read, count: 4 * RequestBacklog.countLimit)
-        for _ in 0..<2 { completeSent() }
-        #expect(sent.count >= RequestBacklog.countLimit * 7 / 8)
     }
 
     @Test(arguments: [false, true]) func overdueHeartbeatIsBlamedOnOwnRequestsOnlyIfTheServerResponds(isSilent: Bool)

@@ -33,10 +33,7 @@ import _ZooKeeperMutex
                 }
             }
             func parkedWrite() -> RequestID? {
-                // The writes that fill the limit can be parked too, but are no deletes or transactions.
-                session.core.withLock {
-                    $0.parked.first { $0.request.changesZnodes && !$0.request.operations.isEmpty }?.id
-                }
+                session.core.withLock { $0.parked.first { $0.request.changesZnodes }?.id }
             }
             try await waitUntil { parkedWrite() != nil }
             let id = try #require(parkedWrite())
