@@ -5,7 +5,7 @@ import Testing
 ///
 /// A case mostly waits for the library's own timers, so many run concurrently. A slow machine can change the order of the
 /// steps, but the checks hold for every order.
-@Suite(.lightweight, .serialized) struct InterruptionSweepTests {
+@Suite(.lightweight) struct InterruptionSweepTests {
     private static let concurrentCases = 120
 
     /// The steps are coprime with the number of faults, so that a sample has every kind.
