@@ -123,27 +123,32 @@ import ZooKeeperTestKit
     }
 
     /// The server keeps responding, but the call's read never leaves the backlog.
-    @Test func callThatHoldsNothingDoesNotOutwaitAShutdown() async throws {
-        try await InterceptedEnsemble().with(OverloadedLink.configuration) { client, requests in
+    @Test(arguments: [false, true]) func callThatHoldsNothingDoesNotOutwaitAShutdown(isSequence: Bool) async throws {
+        try await InterceptedEnsemble().with(OverloadedLink.configuration.with(behavior: .v4)) { client, requests in
             let session = try #require(client.currentSession)
             let (standby, _) = session.observe(delaysShutdown: true) { _ in }
             defer { session.removeObserver(standby) }
             let link = try OverloadedLink(of: client, requests)
             link.fill(upTo: 30_000)
-            let outcome = Promise<LockError?>()
+            let hasEndedAtShutdown = Promise<Bool>()
             Task {
-                let result = await Task { try await client.runOnce("/r").run { _ in } }.result
-                if case .failure(let error) = result {
-                    outcome.resolve(error as? LockError)
-                } else {
-                    outcome.resolve(nil)
+                do {
+                    if isSequence {
+                        var leaders = try client.election("/r").leaders.makeAsyncIterator()
+                        hasEndedAtShutdown.resolve(try await leaders.next() == nil)
+                    } else {
+                        try await client.runOnce("/r").run { _ in }
+                        hasEndedAtShutdown.resolve(false)
+                    }
+                } catch {
+                    hasEndedAtShutdown.resolve((error as? LockError)?.category == .shuttingDown)
                 }
             }
             try await link.run {
                 client.shutdownStage.withLock { $0 = .draining }
                 _ = session.beginShutdown(.draining)
-                try await waitUntil(within: .seconds(60)) { outcome.current != nil }
-                #expect(await outcome.value()?.category == .shuttingDown)
+                try await waitUntil(within: .seconds(60)) { hasEndedAtShutdown.current != nil }
+                #expect(await hasEndedAtShutdown.value())
                 await client.close()
             }
         }

@@ -8,7 +8,7 @@ extension CallPlan {
         with client: ZooKeeperClient, on path: NodePath, holding lease: Lease? = nil,
         _ request: @escaping @Sendable () async throws(ZooKeeperError) -> Value
     ) async throws(LockError) -> Value {
-        try await Self.endingAtShutdown(of: client, on: path, keepsPlace: true) { () async throws(LockError) in
+        try await Self.endingAtShutdown(of: client, on: path, endsBehindBacklog: true) { () async throws(LockError) in
             try await retry(with: client, on: path, holding: lease, request)
         }
     }
@@ -67,12 +67,12 @@ extension CallPlan {
     ///
     /// - Parameters:
     ///   - immediately: Whether a shutdown ends the call even if the servers respond.
-    ///   - keepsPlace: Whether the requests can stay in a backlog beyond the request timeout. A
-    ///     shutdown then gives them only that long.
+    ///   - endsBehindBacklog: Whether a shutdown gives the requests only one request timeout in a backlog. Set this for a
+    ///     call that has nothing to clean up.
     ///   - exemption: Replaces the exemption of the calling task.
     static func endingAtShutdown<Value: Sendable>(
         of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", immediately: Bool = false,
-        keepsPlace: Bool = false, exemption: ShutdownExemption? = nil,
+        endsBehindBacklog: Bool = false, exemption: ShutdownExemption? = nil,
         _ requests: @escaping @Sendable () async throws(LockError) -> Value
     ) async throws(LockError) -> Value {
         let exemption = exemption ?? ShutdownExemption(for: [path], on: client)
@@ -99,7 +99,7 @@ extension CallPlan {
                 while (try? await Task.sleep(for: exchange(&pause, with: .milliseconds(100)))) != nil {
                     let isSilent = client.state != .connected || client.silence >= Contender.cleanupTimeout
                     let isOverdue =
-                        keepsPlace && .now >= backlogLimit && client.currentSession?.hasRequestBacklog == true
+                        endsBehindBacklog && .now >= backlogLimit && client.currentSession?.hasRequestBacklog == true
                     if exemption.endsWait(on: client), immediately || isSilent || isOverdue { hasEnded.resolve(()) }
                     if let session = client.currentSession { await client.sleep(until: Promise(), in: session) }
                 }
