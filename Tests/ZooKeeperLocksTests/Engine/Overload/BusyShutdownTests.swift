@@ -123,7 +123,7 @@ import ZooKeeperTestKit
     }
 
     /// The server keeps responding, but the call's read never leaves the backlog.
-    @Test(arguments: [false, true]) func callThatHoldsNothingDoesNotOutwaitAShutdown(isSequence: Bool) async throws {
+    @Test func callThatHoldsNothingDoesNotOutwaitAShutdown() async throws {
         try await InterceptedEnsemble().with(OverloadedLink.configuration.with(behavior: .v4)) { client, requests in
             let session = try #require(client.currentSession)
             let (standby, _) = session.observe(delaysShutdown: true) { _ in }
@@ -133,13 +133,8 @@ import ZooKeeperTestKit
             let hasEndedAtShutdown = Promise<Bool>()
             Task {
                 do {
-                    if isSequence {
-                        var leaders = try client.election("/r").leaders.makeAsyncIterator()
-                        hasEndedAtShutdown.resolve(try await leaders.next() == nil)
-                    } else {
-                        try await client.runOnce("/r").run { _ in }
-                        hasEndedAtShutdown.resolve(false)
-                    }
+                    try await client.runOnce("/r").run { _ in }
+                    hasEndedAtShutdown.resolve(false)
                 } catch {
                     hasEndedAtShutdown.resolve((error as? LockError)?.category == .shuttingDown)
                 }

@@ -68,7 +68,7 @@ extension CallPlan {
     /// - Parameters:
     ///   - immediately: Whether a shutdown ends the call even if the servers respond.
     ///   - endsBehindBacklog: Whether a shutdown gives the requests only one request timeout in a backlog. Set this for a
-    ///     call that has nothing to clean up.
+    ///     call that has nothing to clean up, and whose requests would otherwise keep their place indefinitely.
     ///   - exemption: Replaces the exemption of the calling task.
     static func endingAtShutdown<Value: Sendable>(
         of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", immediately: Bool = false,
