@@ -16,13 +16,15 @@ final class HolderLedger: Sendable {
         let resources: Set<String>
         let access: Access
         let token: FencingToken
+        /// The lease or batch.
+        let grant: any AnyObject & Sendable
         let isValid: @Sendable () -> Bool
         let mayEnd = Promise<Void>()
     }
 
     private struct State {
         var running: [Hold] = []
-        var lastTokens: [String: FencingToken] = [:]
+        var lastHolds: [String: Hold] = [:]
         var keepsBodiesRunning = true
     }
 
@@ -43,7 +45,7 @@ final class HolderLedger: Sendable {
     func run(_ hold: Hold) async throws {
         state.withLock { state in
             checkExclusion(of: hold, against: state.running)
-            if hold.access == .exclusive { checkToken(of: hold, &state.lastTokens) }
+            if hold.access == .exclusive { checkToken(of: hold, &state.lastHolds) }
             if !state.keepsBodiesRunning { hold.mayEnd.resolve(()) }
             state.running.append(hold)
         }
@@ -80,12 +82,13 @@ final class HolderLedger: Sendable {
         violations.append("the \(hold.role) holds \(hold.resources.sorted()) together with \(others.map(\.role))")
     }
 
-    private func checkToken(of hold: Hold, _ lastTokens: inout [String: FencingToken]) {
+    private func checkToken(of hold: Hold, _ lastHolds: inout [String: Hold]) {
         for resource in hold.resources {
-            if let last = lastTokens[resource], last >= hold.token {
-                violations.append("the \(hold.role) has the token \(hold.token) for \(resource), after \(last)")
+            // Before `.v3`, an invalidated computation is repeated under the same lease.
+            if let last = lastHolds[resource], last.grant !== hold.grant, last.token >= hold.token {
+                violations.append("the \(hold.role) has the token \(hold.token) for \(resource), after \(last.token)")
             }
-            lastTokens[resource] = hold.token
+            lastHolds[resource] = hold
         }
     }
 }

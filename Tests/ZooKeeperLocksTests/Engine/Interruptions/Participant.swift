@@ -19,7 +19,9 @@ struct Participant: Sendable {
         async throws
     {
         try await ledger.run(
-            .init(role: role, resources: resources, access: access, token: lease.fencingToken) { lease.isHeld })
+            .init(role: role, resources: resources, access: access, token: lease.fencingToken, grant: lease) {
+                lease.isHeld
+            })
     }
 
     func holdPermit(_ lease: Lease) async throws {
@@ -29,7 +31,8 @@ struct Participant: Sendable {
     func hold(_ batch: ClaimedBatch) async throws {
         guard let token = batch.items.map(\.fencingToken).max() else { return }
         let items = Set(batch.items.map(\.id))
-        try await ledger.run(.init(role: role, resources: items, access: .exclusive, token: token) { batch.isHeld })
+        try await ledger.run(
+            .init(role: role, resources: items, access: .exclusive, token: token, grant: batch) { batch.isHeld })
     }
 
     /// A body whose work counts towards ``SweptCall/maximumCompletions``.
