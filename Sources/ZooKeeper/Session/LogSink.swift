@@ -11,6 +11,7 @@ struct LogThrottle {
     private var last: ContinuousClock.Instant?
     private var suppressed = 0
 
+    /// Returns whether a line may be logged now. Each line uses one token, and one token is added per ``pause``.
     mutating func admits(at now: ContinuousClock.Instant) -> Bool {
         if let last { tokens = min(Double(Self.burst), tokens + (now - last) / Self.pause) }
         last = now

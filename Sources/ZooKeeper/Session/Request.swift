@@ -92,6 +92,7 @@ package struct RequestFailure: Error, Hashable, Sendable {
                 "; MemoryEnsemble cannot know the identity that Kerberos or a certificate proves, so test with "
                 + "SASL.digestMD5 or a TestServer"
         }
+        // With this code, `wasNeverSent` marks a call that could never fit, as opposed to one that found no room now.
         if code == .tooManyEphemeralNodes, wasNeverSent { error.diagnosis = .tooLarge }
         return error
     }

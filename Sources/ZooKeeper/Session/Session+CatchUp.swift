@@ -30,13 +30,17 @@ extension Session {
         sendCatchUpWrite()
     }
 
+    /// Sends the write after which the session trusts reads again, and repeats it while it fails temporarily.
     private func sendCatchUpWrite() {
-        // After a timeout, the session would ignore the response, and so distrust the reads that follow it.
+        // The write has no timeout. After one, the session would ignore the response, and so distrust the reads that
+        // follow it.
         submitWithoutParking(.emptyWrite, within: .unlimited) { [reference] result in
             guard case .failure(let failure) = result, failure.code.isTransient else {
+                // The write is ordered after the event's change even if its check has failed.
                 reference.session?.core.withLock { $0.freshness = .current }
                 return
             }
+            // The next connection starts with a write of its own.
             guard failure.code != .connectionLost else { return }
             TimerThread.shared.schedule(at: .now + Self.catchUpRetryDelay) { reference.session?.sendCatchUpWrite() }
         }

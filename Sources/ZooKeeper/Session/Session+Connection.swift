@@ -8,8 +8,7 @@ extension Session {
         case disconnected
         case expired
         case authenticationFailed
-        /// The peer claims to be read-only. The client never requests a read-only connection, so the peer cannot be a
-        /// ZooKeeper server.
+        /// The peer claims to be read-only.
         case readOnly
         case other(Int32)
     }
@@ -34,11 +33,13 @@ extension Session {
     /// Handles a connection event from the transport, in order with responses and watch events.
     package func connectionChanged(_ change: ConnectionChange) {
         if case .ended = connectionStatus {
+            // Closing the transport may be waiting for the outcome of a reconnect; see `end(_:)`.
             if change != .disconnected { lateConnectionEvent.open() }
             return
         }
         switch change {
         case .connected(let id, let timeout, let server):
+            // The C client can mistake another service's bytes for a handshake, which then has an arbitrary timeout.
             guard timeout > .zero else { return end(.notZooKeeper) }
             guard timeout <= Self.maximumTimeout else { return rejectTimeout(timeout) }
             core.withLock { $0.handshakes += 1 }
@@ -66,6 +67,7 @@ extension Session {
             notify(.suspended)
         case .expired: end(.sessionExpired)
         case .authenticationFailed: end(.authenticationFailed)
+        // The client never requests a read-only connection, so no real server reports one.
         case .readOnly: end(.notZooKeeper)
         case .other(let state):
             logger.report(

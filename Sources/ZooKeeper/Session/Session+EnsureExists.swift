@@ -32,6 +32,7 @@ extension Session {
                 handler(.success(()))
             case .failure(let failure) where failure.code == .noNode:
                 guard let parent = path.parent else {
+                    // `path` is the chroot, whose parents this session cannot address.
                     guard let createChrootParents else { return handler(.failure(.chrootMissing)) }
                     Task { [self] in
                         if let failure = await createChrootParents(deadline.due.instant) {
@@ -43,9 +44,10 @@ extension Session {
                     }
                     return
                 }
-                let isFirst = first.map { $0 == path } ?? true
+                let isParentOpen = first == nil || first == path
                 ensureExists(
-                    parent, data: [], acl: isFirst ? [.open] : acl, from: isFirst ? nil : first, deadline: deadline
+                    parent, data: [], acl: isParentOpen ? [.open] : acl, from: isParentOpen ? nil : first,
+                    deadline: deadline
                 ) { [self] result in
                     guard case .success = result else { return handler(result) }
                     ensureExists(

@@ -12,12 +12,14 @@ extension Session {
     /// Further concurrent checks are a burst themselves, and must not delay the holders' heartbeats.
     fileprivate static let maximumPassingChecks: Int = 1000
 
-    /// Commits a transaction that only checks the chroot.
+    /// Commits a transaction that only checks the chroot. If the session has a backlog, the transaction is sent as a
+    /// heartbeat, which passes the parked requests.
     func checkQuorum(by deadline: ContinuousClock.Instant) async -> RequestResult {
         while .now < deadline, !Task.isCancelled {
             let (route, epoch) = core.withLock { ($0.routeCheck(), $0.epoch) }
             if route == .inOrder { break }
             if route == .asHeartbeat, let result = await sendPassingCheck(by: deadline) { return result }
+            // The connection was lost, or only the next one shows whether there is a backlog.
             await waitForConnection(after: epoch, until: deadline)
         }
         // This also reports a timeout, a cancellation or the end of the session.

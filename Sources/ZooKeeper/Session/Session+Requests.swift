@@ -53,15 +53,18 @@ extension Session {
         case rejected(RequestFailure, followers: [WatchTable.ResponseHandler] = [])
     }
 
+    /// Starts the timeout of a request that is in the table, and parks the request unless it is marked as sent.
     private func admit(
         _ request: Request, _ id: RequestID, _ owner: (any RequestOwner)?, _ details: RequestTable.Details,
         _ core: inout Core
     ) -> Submission {
         armSweep(details.deadline.due, &core)
         core.silence.expectResponse(at: details.start)
+        // A new request can only increase the size, so skip the check if the threshold has been crossed already.
         if !core.mayFillWindow { reportPendingSize(&core) }
         if details.isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request, owner))
+        // An unrepeatable write that only the limit has parked must fail with this connection; see `PROTOCOL.md`.
         if core.hasUsableConnection { core.requests.setBoundToConnection(true, for: id) }
         core.requests.backlog.recordParked()
         return .parked
@@ -94,6 +97,7 @@ extension Session {
         }
     }
 
+    /// Stores a request in its reserved slot, and then sends, parks or rejects it.
     private func record(
         _ request: Request,
         _ id: RequestID,
@@ -105,8 +109,9 @@ extension Session {
             var details = RequestTable.Details(request, deadline: deadline, isSent: core.sendsRequests)
             details.isUnrepeatable = isUnrepeatable
             let entry = RequestTable.Entry(completion: .continuation(continuation), details: details)
-            guard core.requests.record(id, entry) else {
-                // An earlier response may have counted the reserved slot as a pending request.
+            let wasCancelled = !core.requests.record(id, entry)
+            if wasCancelled {
+                // An earlier response may have counted the reserved slot as a pending request, and started a silence.
                 if core.requests.count == 0 { core.recordResponse(at: entry.details.start) }
                 return .rejected(
                     RequestFailure(.cancelled), followers: request.watch.map { core.watches.withdraw($0) } ?? [])
@@ -129,10 +134,9 @@ extension Session {
     private func cancel(_ id: RequestID) {
         let (entry, followers) = core.withLock { core in
             let entry = core.requests.cancel(id)
-            if let details = entry?.details, !details.isSent,
-                core.requests.backlog.cancelParked(details.size, of: core.parked.count)
-            {
-                core.purgeParked()
+            if let details = entry?.details, !details.isSent {
+                let isPurgeDue = core.requests.backlog.cancelParked(details.size, of: core.parked.count)
+                if isPurgeDue { core.purgeParked() }
             }
             return (entry, entry.map { cancelWatch($0.details, &core) } ?? [])
         }
@@ -178,8 +182,10 @@ extension Session {
             let followers = overdue.flatMap { cancelWatch($0.details, &core) }
             core.purgeParked()
             // A sweep scans every request. If thousands of requests time out in quick succession, sweeping once for
-            // each would starve the session's other work, so pause between sweeps.
-            let pause = min((.now - start) * 9, .milliseconds(100))
+            // each would starve the session's other work. The pause limits sweeps to 1/10 of the time, unless that
+            // would delay a timeout for too long.
+            let longestDelay: Duration = .milliseconds(100)
+            let pause = min((.now - start) * 9, longestDelay)
             if let next = core.requests.earliestDeadline { armSweep(max(next, .now + pause), &core) }
             return (overdue, followers)
         }

@@ -7,9 +7,14 @@ extension Session {
         complete(id, result, isEvent: true)
     }
 
+    /// Removes a request, and records what its result shows about the connection and the lease. Then passes the result
+    /// to the caller, and to the *followers*, which rely on this request to set a shared watch.
+    ///
     /// - Parameter isEvent: Whether the transport is delivering the result, in order with its connection changes.
+    ///   Otherwise, it has rejected the request when that was submitted.
     func complete(_ id: RequestID, _ result: Result<Reply, TransportError>, isEvent: Bool) {
         let failure: ZooKeeperError.Code? = if case .failure(let error) = result { error.code } else { nil }
+        let isRejectedByTransport = !isEvent
         let isFromServer = isEvent && failure != .connectionLost
         let now = Uptime.now
         var completion: RequestTable.Completion?
@@ -18,30 +23,34 @@ extension Session {
         var resumesSending = false
         defer { if resumesSending { resumeSending() } }
 
-        let completed = core.withLock { core -> RequestTable.Details? in
+        let toDeliver = core.withLock { core -> RequestTable.Details? in
             let removed = core.requests.remove(id, completion: &completion)
+            // A response makes room for parked requests, and arrives on the only thread that may send them.
             resumesSending = core.requests.backlog.canResume && isFromServer && core.hasUsableConnection
-            if isFromServer || (!isEvent && core.requests.count == 0) { core.recordResponse(at: now) }
+            // A rejection also ends the silence if it leaves no request that a server could respond to.
+            if isFromServer || (isRejectedByTransport && core.requests.count == 0) { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
 
-            if failure?.isServerResponse != false {
-                core.recordRoundTrip(of: details, hasSucceeded: failure == nil, isAwaited: completion != nil, at: now)
+            let isAwaited = completion != nil
+            let isRoundTrip = failure?.isServerResponse ?? true
+            if isRoundTrip {
+                core.recordRoundTrip(of: details, hasSucceeded: failure == nil, isAwaited: isAwaited, at: now)
             }
-            guard completion != nil || details.watch != nil else { return nil }
+            // Even if the caller has stopped waiting, only this result shows whether its watch is set.
+            guard isAwaited || details.watch != nil else { return nil }
 
             mayBeStale = core.freshness.recordResult(of: details, failure: failure)
             if let watch = details.watch {
                 followers = core.watches.recordResponse(watch, failure: failure, isStale: mayBeStale)
             }
-            if core.silence.isCatchingUp(at: now), !core.lease.isStuck, !core.lease.isReconnecting {
-                core.silence.endOutageIfCaughtUp(at: now, pending: core.requests.count)
-            }
+            core.endOutageIfRecovered(at: now)
             return details
         }
-        guard let details = completed else { return }
+        guard let details = toDeliver else { return }
 
         metrics?.recordRequest(isWrite: details.isWrite, duration: now - details.start)
         if mayBeStale {
+            // The read has overtaken the catch-up write, so it must be sent again; see I6 in `PROTOCOL.md`.
             completion?(.failure(.staleRead))
             for handler in followers { handler(.failure(.staleRead)) }
             return
@@ -55,8 +64,15 @@ extension Session {
 }
 
 extension Session.Core {
+    /// Ends the current silence if the session is connected. Another one starts if requests are still pending.
     mutating func recordResponse(at now: Uptime) {
         if case .connected = connectionStatus { silence.recordResponse(at: now, pending: requests.count) }
+    }
+
+    /// Ends an outage once the lease can be extended again, and no more requests are pending than before the outage.
+    fileprivate mutating func endOutageIfRecovered(at now: Uptime) {
+        guard silence.isCatchingUp(at: now), !lease.isStuck, !lease.isReconnecting else { return }
+        silence.endOutageIfCaughtUp(at: now, pending: requests.count)
     }
 
     /// A response extends the lease even if its caller has stopped waiting, as most callers of an overloaded client have.

@@ -17,6 +17,13 @@ extension Session {
         case parked(followers: [WatchTable.ResponseHandler])
     }
 
+    /// The result of one step of ``markConnected(id:timeout:server:)``.
+    private enum ConnectingStep {
+        case sessionHasEnded
+        case send(Unsent)
+        case connected(epoch: UInt64)
+    }
+
     /// Passes a request to the transport and returns whether the transport is still usable. If the transport rejects
     /// the request because the session has ended or the connection is lost, the request is parked until the transport
     /// reports that event.
@@ -95,7 +102,12 @@ extension Session {
             guard core.hasUsableConnection else { return [] }
             let records = core.parked.filter { $0.owner is FinishedWork }
             core.parked.removeAll { $0.owner is FinishedWork }
-            return records.filter { core.requests.markSent($0.id) }
+            var awaited: [Unsent] = []
+            for record in records {
+                let isAwaited = core.requests.markSent(record.id)
+                if isAwaited { awaited.append(record) }
+            }
+            return awaited
         }
         // The end of the session completes a record that the transport rejects.
         batchRequests { for record in records { _ = transport.submit(record.request, record.id) } }
@@ -125,11 +137,11 @@ extension Session {
     /// - Returns: The connection's number, or `nil` if the session has ended or the connection was lost again.
     func markConnected(id: Int64, timeout: Duration, server: String?) -> UInt64? {
         while true {
-            let (next, epoch) = core.withLock { core -> (Unsent?, UInt64?) in
-                if case .ended = core.connectionStatus { return (nil, nil) }
+            let step = core.withLock { core -> ConnectingStep in
+                if case .ended = core.connectionStatus { return .sessionHasEnded }
                 core.id = id
                 core.timeout = timeout
-                if let next = core.takeNextParked() { return (next, nil) }
+                if let next = core.takeNextParked() { return .send(next) }
 
                 core.setParkedWritesBound(true)
                 core.connectionStatus = .connected
@@ -143,10 +155,15 @@ extension Session {
                 core.lease.lastRequestTime = .now
                 core.lease.lastHeartbeat = nil
                 scheduleRenewal(&core)
-                return (nil, core.epoch)
+                return .connected(epoch: core.epoch)
             }
-            guard let next else { return epoch }
-            guard sendParked(next) else { return nil }
+            switch step {
+            case .sessionHasEnded: return nil
+            case .connected(let epoch): return epoch
+            case .send(let next):
+                let isTransportUsable = sendParked(next)
+                guard isTransportUsable else { return nil }
+            }
         }
     }
 
@@ -171,15 +188,23 @@ extension Session {
     /// Returns whether the transport is still usable. Call this only on the thread that delivers the transport's events,
     /// so that a rejected request is parked again before the next connection is reported.
     private func sendParked(_ unsent: Unsent) -> Bool {
-        guard unsent.owner?.hasEnded == true else {
-            return send(unsent.request, unsent.id, unsent.owner, from: .parked)
+        if unsent.owner?.hasEnded == true {
+            withdraw(unsent.id)
+            return true
         }
-        let entry = core.withLock { core in
-            _ = core.requests.removeAbandoned(unsent.id)
-            return core.requests.unmarkSent(unsent.id) ? core.requests.cancel(unsent.id) : nil
+        return send(unsent.request, unsent.id, unsent.owner, from: .parked)
+    }
+
+    /// Removes and fails a request that is marked as sent, but was not passed to the transport.
+    private func withdraw(_ id: RequestID) {
+        let entry = core.withLock { core -> RequestTable.Entry? in
+            // If the caller has just stopped waiting, the table still expects a response, which will never arrive.
+            _ = core.requests.removeAbandoned(id)
+            let isAwaited = core.requests.unmarkSent(id)
+            guard isAwaited else { return nil }
+            return core.requests.cancel(id)
         }
         entry?.completion(.failure(.withdrawn))
-        return true
     }
 }
 
@@ -209,10 +234,12 @@ extension Session.Core {
     fileprivate mutating func takeNextParked() -> Session.Unsent? {
         requests.backlog.beginResuming()
         while requests.backlog.hasRoom, let next = parked.popFirst() {
-            if requests.markSent(next.id) { return next }
+            let isAwaited = requests.markSent(next.id)
+            if isAwaited { return next }
         }
         requests.backlog.finishResuming(hasParkedRequests: !parked.isEmpty)
-        // The latest response has counted the parked requests as pending, but all of them may have been withdrawn.
+        // The latest response has started a new silence, because it counted the parked requests as pending. End that
+        // silence if all of them have been withdrawn.
         if requests.count == 0 { recordResponse(at: .now) }
         return nil
     }
@@ -225,7 +252,8 @@ extension Session.Core {
         _ unsent: Session.Unsent, from origin: Session.SendOrigin
     ) -> [WatchTable.ResponseHandler] {
         if let watch = requests.removeAbandoned(unsent.id) { return watches.withdraw(watch) }
-        guard requests.unmarkSent(unsent.id) else { return [] }
+        let isAwaited = requests.unmarkSent(unsent.id)
+        guard isAwaited else { return [] }
         switch origin {
         case .parked: parked.prepend(unsent)
         case .submitted: parked.append(unsent)

@@ -18,6 +18,15 @@ extension Session {
         var wasIdle: Bool = false
     }
 
+    fileprivate enum ShutdownChange {
+        /// The shutdown had already reached the stage.
+        case unchanged
+        /// The stage is new, and shares the promise of the previous one.
+        case newStage
+        /// The stage is new, and so is its promise, which nothing is set up to resolve yet.
+        case newStageAndPromise
+    }
+
     /// How long a shutdown waits for contenders that hold nothing and only have to delete their znodes.
     fileprivate static let cleanupTimeout = Duration.seconds(1)
 
@@ -28,32 +37,23 @@ extension Session {
     ///   znodes, which requires a connection that may not exist. The shutdown also waits for the delegate's cleanups,
     ///   for as long as writes keep succeeding, and for records of finished work, for as long as a backlog keeps moving.
     func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
-        let (finished, isNewStage, isNewWait) = core.withLock { core in
-            if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.finished, false, false) }
-            // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
-            // promise, unless that stage has already timed out waiting for the servers.
-            let hasTimedOut =
-                core.shutdown?.wasIdle == true && core.holdsNothing
-                && core.silence.length(at: .now) >= Self.cleanupTimeout
-            let pending = core.shutdown?.finished.current == nil || hasTimedOut ? core.shutdown : nil
-            var shutdown = pending ?? Shutdown(stage: stage)
-            shutdown.stage = stage
-            core.shutdown = shutdown
-            return (shutdown.finished, true, pending == nil)
-        }
+        let (finished, change) = core.withLock { $0.advanceShutdown(to: stage) }
         if case .ended = connectionStatus {
             finished.resolve(())
             return finished
         }
-        if isNewStage {
+        if change != .unchanged {
             delegate?.session(self, willShutDown: stage)
             notify(.shuttingDown(stage))
         }
-        guard isNewWait else { return finished }
-        if core.withLock({ $0.shutdownDelayCount == 0 }) { finished.resolve(()) } else { checkForHolders() }
+        if change == .newStageAndPromise {
+            let hasNothingToAwait = core.withLock { $0.shutdownDelayCount == 0 }
+            if hasNothingToAwait { finished.resolve(()) } else { checkForHolders() }
+        }
         return finished
     }
 
+    /// Checks the shutdown periodically, and resolves its promise when it has nothing left to wait for.
     private func checkForHolders() {
         TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in
             guard let self else { return }
@@ -70,14 +70,34 @@ extension Session.Core {
         return delegate.unfinishedWork.stoppingHolders == 0
     }
 
+    /// Starts the shutdown or moves it on to `stage`, and returns the promise of the stage that it is then in.
+    fileprivate mutating func advanceShutdown(to stage: ShutdownStage) -> (Promise<Void>, Session.ShutdownChange) {
+        if let previous = shutdown {
+            guard previous.stage < stage else { return (previous.finished, .unchanged) }
+            // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
+            // promise, unless that stage has already timed out waiting for the servers.
+            let hasTimedOut = previous.wasIdle && holdsNothing && silence.length(at: .now) >= Session.cleanupTimeout
+            let isUnresolved = previous.finished.current == nil
+            if isUnresolved || hasTimedOut {
+                shutdown?.stage = stage
+                return (previous.finished, .newStage)
+            }
+        }
+        let next = Session.Shutdown(stage: stage)
+        shutdown = next
+        return (next.finished, .newStageAndPromise)
+    }
+
     /// Returns the shutdown's promise if it has nothing left to wait for.
     fileprivate mutating func checkShutdown(at now: Uptime) -> Promise<Void>? {
         if shutdown?.finished.current != nil { return shutdown?.finished }
         let wasIdle = shutdown?.wasIdle == true
         let isIdle = holdsNothing
         shutdown?.wasIdle = isIdle
+        // Two consecutive checks must find the session idle, which leaves its contenders time to delete their znodes.
         guard wasIdle, isIdle else { return nil }
 
+        // Wait for unfinished work only while it can make progress.
         let work = delegate?.unfinishedWork ?? UnfinishedWork()
         let hasRecentWrite = lease.clock.quorumWrites.last.map { $0.end + Session.cleanupTimeout > now } ?? false
         if work.cleanups > 0, hasRecentWrite { return nil }

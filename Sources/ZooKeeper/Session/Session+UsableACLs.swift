@@ -27,16 +27,19 @@ extension Session {
             .create(path.appending(unchecked: "trial"), data: [], mode: .persistent, acl: acl),
             .check(path, version: 1),
         ])
+        let childCreateIndex = 1
+        let checkIndex = 2
         submit(trial, deadline: deadline) { [self] result in
             guard case .failure(var failure) = result else { return handler(.failure(.init(.internalInconsistency))) }
             switch failure.failedOperation.take() {
-            case 1 where failure.code == .notAuthorized:
+            case childCreateIndex where failure.code == .notAuthorized:
                 failure.wasNeverSent = true
                 failure.detail =
                     "the permission 'create' is missing on \(path) with the requested ACL, so that path was not created; "
                     + ZooKeeperError.Code.permissionRemedy
                 handler(.failure(failure))
-            case 1, 2:
+            case childCreateIndex, checkIndex:
+                // The server has not denied the create of the child, so the ACL is usable.
                 core.withLock { $0.usableACLs = [acl] + $0.usableACLs.prefix(Self.maximumUsableACLs - 1) }
                 submit(request, deadline: deadline, handler: handler)
             default: handler(.failure(failure))

@@ -26,7 +26,9 @@ extension Session {
         on path: NodePath, child: String = "", by request: WatchKind, isOptional: Bool = false,
         handler: @escaping WatchHandler
     ) throws(RequestFailure) -> WatchID {
-        try watch { $0.insert(path: path, child: child, list: request.list, isOptional: isOptional, handler: handler) }
+        try reserve {
+            $0.insert(path: path, child: child, list: request.list, isOptional: isOptional, handler: handler)
+        }
     }
 
     package typealias WatchResponseHandler = @Sendable (Result<Void, RequestFailure>) -> Void
@@ -52,28 +54,34 @@ extension Session {
     package func joinWatch(
         on path: NodePath, child: String, handler: @escaping WatchHandler, onResponse: @escaping WatchResponseHandler
     ) throws(RequestFailure) -> (id: WatchID, progress: WatchProgress) {
-        try watch { $0.join(path: path, child: child, list: .data, handler: handler, onResponse: onResponse) }
+        try reserve { $0.join(path: path, child: child, list: .data, handler: handler, onResponse: onResponse) }
     }
 
-    private func watch<Place: Sendable>(_ place: @Sendable (inout WatchTable) -> Place?) throws(RequestFailure) -> Place
-    {
-        let placed = core.withLock { core -> Result<Place, RequestFailure> in
+    /// Reserves an entry in the watch table, and drops unused watches if that is necessary to make room.
+    ///
+    /// - Parameter insert: Adds the subscriber to the table, or returns `nil` if there is no room.
+    private func reserve<Reservation: Sendable>(
+        _ insert: @Sendable (inout WatchTable) -> Reservation?
+    ) throws(RequestFailure) -> Reservation {
+        let result = core.withLock { core -> Result<Reservation, RequestFailure> in
             if case .ended(let code) = core.connectionStatus {
                 return .failure(RequestFailure(code, wasNeverSent: true))
             }
-            if let place = place(&core.watches) { return .success(place) }
+            if let reservation = insert(&core.watches) { return .success(reservation) }
             // Hold the mutex while dropping unused watches, or a new watch on one of these znodes could be dropped
             // along with the old one. Drop only a few at a time, because the timer thread may be waiting for the mutex.
-            while case let unused = core.watches.unused(atMost: 100), !unused.isEmpty, transport.dropWatches(unused) {
+            while case let unused = core.watches.unused(atMost: 100), !unused.isEmpty {
+                let hasDropped = transport.dropWatches(unused)
+                guard hasDropped else { break }
                 core.watches.remove(unused)
-                if let place = place(&core.watches) { return .success(place) }
+                if let reservation = insert(&core.watches) { return .success(reservation) }
             }
             let detail =
                 "cannot set another watch because the client has \(core.watches.count) watches whose paths total "
                 + "\(core.watches.bytes) bytes; use more clients or shorter paths"
             return .failure(RequestFailure(.tooManyWatches, detail: detail))
         }
-        return try placed.get()
+        return try result.get()
     }
 
     package enum WatchKind: Sendable {
@@ -101,6 +109,7 @@ extension Session {
     /// Handles a watch event from the transport.
     package func fired(_ id: WatchID, _ kind: WatchEvent.Kind) {
         let subscribers = core.withLock { core in
+            // An event carries no zxid, so a reconnect before the next response needs a catch-up write.
             if core.freshness == .current { core.freshness = .behindEvent }
             return core.watches.fired(id)
         }

@@ -182,13 +182,13 @@ package final class Session: Sendable {
     package func observe(
         delaysShutdown: Bool = false, _ observer: @escaping @Sendable (Event) -> Void
     ) -> (ObserverID, ConnectionStatus) {
-        let (id, link, stage) = core.withLock { core in
+        let (id, status, stage) = core.withLock { core in
             let key = core.observers.insert(Observer(notify: observer, delaysShutdown: delaysShutdown))
             if delaysShutdown { core.shutdownDelayCount += 1 }
             return (ObserverID(key: key), core.connectionStatus, core.shutdown?.stage)
         }
         if let stage { observer(.shuttingDown(stage)) }
-        return (id, link)
+        return (id, status)
     }
 
     package func removeObserver(_ id: ObserverID) {
@@ -206,13 +206,13 @@ package final class Session: Sendable {
         let finished = Promise<Void>()
         let timer = TimerThread.shared.schedule(at: deadline) { finished.resolve(()) }
         defer { TimerThread.shared.cancel(timer) }
-        let (observer, link) = observe { event in
+        let (observer, status) = observe { event in
             switch event {
             case .connected, .shuttingDown: break
             case .suspended, .ended: finished.resolve(())
             }
         }
-        if link == .connected { await finished.value() }
+        if status == .connected { await finished.value() }
         removeObserver(observer)
     }
 
@@ -241,17 +241,19 @@ package final class Session: Sendable {
     /// Atomically checks `condition` and, if it is true, ends the session. Returns whether this call ended the session.
     func end(_ code: ZooKeeperError.Code, if condition: @Sendable (Core) -> Bool) -> Bool {
         let ended = core.withLock {
-            core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], status: ConnectionStatus)? in
+            core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], previousStatus: ConnectionStatus)?
+            in
             if case .ended = core.connectionStatus { return nil }
             guard condition(core) else { return nil }
-            let status = exchange(&core.connectionStatus, with: .ended(code))
+            let previousStatus = exchange(&core.connectionStatus, with: .ended(code))
+            // The next session inherits this clock, so the time until it connects counts as a silence.
             core.silence.expectResponse(at: .now)
             if let sweep = core.sweep { TimerThread.shared.cancel(sweep.id) }
             core.sweep = nil
             if let timer = core.lease.timer { TimerThread.shared.cancel(timer.id) }
             core.lease.timer = nil
             core.parked = ParkedRequests()
-            return (core.requests.removeAll(), core.watches.removeAll(), status)
+            return (core.requests.removeAll(), core.watches.removeAll(), previousStatus)
         }
         guard let ended else { return false }
         stopAllHolders(sessionEnd: code)
@@ -263,8 +265,11 @@ package final class Session: Sendable {
         for handler in ended.watches { handler.notify(.failure(RequestFailure(code, detail: error.detail))) }
         DetachedThread.startOrBorrow("zk-close") { [self] in
             // The transport reports only later that it has left its server.
-            let hasLeft = ended.status == .connected && transport.network.map { $0.connectedTarget == nil } == true
-            if code == .closed, ended.status == .suspended || hasLeft { lateConnectionEvent.wait(atMost: .seconds(1)) }
+            let hasLeft =
+                ended.previousStatus == .connected && transport.network.map { $0.connectedTarget == nil } == true
+            let isDisconnected = ended.previousStatus == .suspended || hasLeft
+            // Only a connection can deliver the close request, which deletes the ephemeral znodes immediately.
+            if code == .closed, isDisconnected { lateConnectionEvent.wait(atMost: .seconds(1)) }
             transport.close()
             reference.session = nil
             closed.resolve(())

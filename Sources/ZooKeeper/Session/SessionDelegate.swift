@@ -55,7 +55,7 @@ extension Session {
         }
     }
 
-    /// Runs `body` under the session's mutex, unless the session has ended. It must not call the session.
+    /// Runs `body` under the session's mutex, unless the session has ended. `body` must not call the session.
     ///
     /// Lock calls and direct requests share one limit. The delegate therefore reserves room only here, where no
     /// request can take the same room.

@@ -30,11 +30,16 @@ struct SilenceClock: Sendable {
         isDisconnected = true
     }
 
+    /// Ends the current silence, and records an outage if that silence was long or the connection was lost. The wait
+    /// for the first connection is not an outage.
+    ///
     /// - Parameter pending: The number of requests that still await a response.
     mutating func recordResponse(at now: Uptime, pending: Int) {
         if let start, now - start >= Self.outageLength || isDisconnected, hasConnected {
             // The client's load may have risen for good, so limit the time for which the outage explains a backlog.
-            let limit = now + min(max(now - start, Self.outageLength) * 8, .seconds(15))
+            let longestCatchUp: Duration = min(max(now - start, Self.outageLength) * 8, .seconds(15))
+            let limit = now + longestCatchUp
+            // An outage that closely follows another counts as part of it.
             let continued = isLastOutageRecent(at: start) ? lastOutage : nil
             lastOutage = (continued?.start ?? start, max(continued?.end ?? limit, limit))
         } else if !isCatchingUp(at: now) {

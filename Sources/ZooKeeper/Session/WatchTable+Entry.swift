@@ -11,6 +11,7 @@ extension WatchTable {
         var name: String
         var list: List
 
+        /// - Parameter child: The name of the child of `path` to watch, or an empty string to watch `path` itself.
         init(_ path: NodePath, child: String, _ list: List) {
             if child.isEmpty, let parent = path.parent {
                 self.parent = parent
@@ -92,6 +93,8 @@ extension WatchTable {
         }
 
         /// Records the response for all subscribers that are waiting for it, of which there may be thousands.
+        ///
+        /// - Returns: Whether any of those subscribers exists.
         mutating func recordResponse(_ following: [(number: UInt32, onResponse: ResponseHandler)], isWatchSet: Bool)
             -> Bool
         {
@@ -103,7 +106,9 @@ extension WatchTable {
                 isKnown = true
                 var subscriber = subscriber
                 subscriber.isAwaitingResponse = false
-                return isWatchSet && subscriber.handler != nil ? subscriber : nil
+                guard isWatchSet else { return nil }
+                let isSubscribed = subscriber.handler != nil
+                return isSubscribed ? subscriber : nil
             }
             first = first.flatMap(updated)
             others = others.compactMap(updated)

@@ -87,6 +87,9 @@ struct WatchTable {
         subscribe(Target(path, child: child, list), Handler(notify: handler), onResponse)
     }
 
+    /// Adds a subscriber to the watch on `target`, and creates that watch if there is none. Returns `nil` if a new
+    /// watch would exceed `budget`.
+    ///
     /// - Parameter onResponse: The handler for a shared request's response, or `nil` if the subscriber sends its own
     ///   request.
     private mutating func subscribe(
@@ -99,10 +102,12 @@ struct WatchTable {
         var progress: Progress?
         if let known {
             change(known) { [connection] entry in
+                // After a hash collision, `progress` stays `nil`, and the target gets an entry that is not indexed.
                 guard entry.target == target else { return }
+                let sendsOwnRequest = onResponse == nil
                 let isSet = entry.isSet && entry.connection == connection
                 progress =
-                    if onResponse == nil {
+                    if sendsOwnRequest {
                         .needsRequest
                     } else if isSet {
                         .set
@@ -141,10 +146,11 @@ struct WatchTable {
         change(id.key) { [connection] entry in
             let isRegistered = failure == nil || (failure == .noNode && entry.target.list == .exists)
             let isWatchSet = isRegistered && !isStale
-            var isKnown = entry.recordResponse(id.subscriber, isWatchSet: isWatchSet)
-            if entry.recordResponse(following, isWatchSet: isWatchSet) { isKnown = true }
-            if isKnown, isRegistered { entry.isSet = true }
-            if isKnown, isWatchSet { entry.connection = connection }
+            let hasRequester = entry.recordResponse(id.subscriber, isWatchSet: isWatchSet)
+            let hasFollowers = entry.recordResponse(following, isWatchSet: isWatchSet)
+            guard hasRequester || hasFollowers else { return }
+            if isRegistered { entry.isSet = true }
+            if isWatchSet { entry.connection = connection }
         }
         removeIfUnused(id.key)
         // Release the dictionary's storage, which may have grown to thousands of entries in a one-off burst.
@@ -212,13 +218,15 @@ struct WatchTable {
     }
 
     /// Records that the watch has fired, and returns the handlers to call, in the order in which they subscribed.
-    /// Usually there is one.
+    /// Usually there is one. A subscriber that awaits its response stays subscribed and is not called, because that
+    /// response will already reflect the change.
     ///
     /// - Returns: The name for ``Session/WatchNotification`` and the handlers, or `nil` if there is no such watch.
     mutating func fired(_ id: WatchID) -> (name: String, first: Handler?, others: [Handler])? {
         var result: (name: String, first: Handler?, others: [Handler])?
         change(id.key) { entry in
             entry.isSet = false
+            // The notification of a child watch has no name.
             result = (entry.target.list == .children ? "" : entry.target.name, nil, [])
             if entry.first?.isAwaitingResponse == false { result?.first = entry.first.take()?.handler }
             guard !entry.others.isEmpty else { return }

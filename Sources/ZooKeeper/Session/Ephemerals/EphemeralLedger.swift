@@ -48,14 +48,19 @@ struct EphemeralLedger {
 
     /// Returns the number of bytes by which the count grows if `operations` succeed.
     func growth(after operations: [Transaction.Operation]) -> Int {
+        // An earlier operation on the same path takes precedence over the ledger.
         var exists: [NodePath: Bool] = [:]
         return operations.reduce(into: 0) { growth, operation in
             switch operation {
             case .create(let path, _, .ephemeralSequential, _): growth += size(of: path, isSequential: true)
             case .create(let path, _, .ephemeral, _):
-                if !(exists.updateValue(true, forKey: path) ?? (paths[path] != nil)) { growth += size(of: path) }
+                let earlier = exists.updateValue(true, forKey: path)
+                let isCounted = earlier ?? (paths[path] != nil)
+                if !isCounted { growth += size(of: path) }
             case .delete(let path, _):
-                if exists.updateValue(false, forKey: path) ?? (paths[path] != nil) { growth -= size(of: path) }
+                let earlier = exists.updateValue(false, forKey: path)
+                let isCounted = earlier ?? (paths[path] != nil)
+                if isCounted { growth -= size(of: path) }
             case .create, .set, .check: break
             }
         }
@@ -71,6 +76,8 @@ struct EphemeralLedger {
         return Change(operations: operations, bytes: created, start: clock)
     }
 
+    /// Replaces the count of a request in flight with its effect. The count is an upper bound, so if the outcome is
+    /// unknown, the creates are assumed to have succeeded and the deletes to have failed.
     mutating func complete(_ change: Change, _ result: RequestResult) {
         bytes -= change.bytes
         if case .failure(let failure) = result, !failure.outcomeIsUnknown { return }
@@ -85,6 +92,8 @@ struct EphemeralLedger {
                 record(name)
                 created.insert(name)
             case (.delete(let path, _), .success):
+                // Responses can be recorded out of order, so keep a znode that another request has recorded since
+                // this one started.
                 remove(path, recordedBy: created.contains(path) ? clock : change.start)
             default: break
             }

@@ -18,8 +18,8 @@ extension Session {
     /// - Parameter ended: Called when the audit ends, or immediately if none is running.
     package func auditIfDue(then ended: (@Sendable () -> Void)? = nil) {
         let (isRunning, snapshot) = core.withLock { core -> (Bool, EphemeralLedger.Snapshot?) in
-            let isDue =
-                !core.audit.isRunning && !core.ephemerals.isEmpty && core.audit.nextStart.map { $0 <= .now } ?? true
+            let canStart = !core.audit.isRunning && !core.ephemerals.isEmpty
+            let isDue = canStart && (core.audit.nextStart.map { $0 <= .now } ?? true)
             if isDue { core.audit.isRunning = true }
             if core.audit.isRunning, let ended { core.audit.waiters.append(ended) }
             return (core.audit.isRunning, isDue ? core.ephemerals.snapshot : nil)
@@ -28,6 +28,8 @@ extension Session {
         if !isRunning { ended?() }
     }
 
+    /// Removes the snapshot's znodes that the session does not own from the ledger, looks for those whose names are
+    /// unknown, and then notifies the callers that are waiting for room.
     private func audit(_ snapshot: EphemeralLedger.Snapshot) async {
         let start = Uptime.now
         var freed = 0
@@ -42,8 +44,9 @@ extension Session {
             for prefix in snapshot.unnamed.keys { await findSequentialNodes(withPrefix: prefix, snapshot) }
         }
         let waiters = core.withLock { core -> [@Sendable () -> Void] in
-            // A session that really is full must not keep the servers busy with audits.
-            let pause = freed >= ephemeralLimit / 16 ? .zero : max(.seconds(1), (.now - start) * 2)
+            // A session that really is full must not keep the servers busy, so it audits for at most 1/3 of the time.
+            let hasFreedEnough = freed >= ephemeralLimit / 16
+            let pause = hasFreedEnough ? .zero : max(.seconds(1), (.now - start) * 2)
             defer { core.audit = AuditState(nextStart: .now + pause) }
             return core.audit.waiters
         }
@@ -51,6 +54,8 @@ extension Session {
         for waiter in waiters { waiter() }
     }
 
+    /// Finds the sequential znodes that creates with lost responses may have left, and records them by name. If the
+    /// listing fails although the parent may exist, they stay counted without names.
     private func findSequentialNodes(withPrefix prefix: NodePath, _ snapshot: EphemeralLedger.Snapshot) async {
         guard let parent = prefix.parent else { return }
         var candidates: [NodePath] = []

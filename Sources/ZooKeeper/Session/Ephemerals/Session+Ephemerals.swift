@@ -86,7 +86,9 @@ extension Session {
             let growth = core.ephemerals.growth(after: operations)
             let used = core.ephemeralBytes
             let counted = core.ephemerals.bytes
-            var drawn = growth <= 0 || used + growth <= ephemeralLimit ? 0 : nil
+            let fitsLimit = growth <= 0 || used + growth <= ephemeralLimit
+            // These are the bytes taken from the ticket's reservation, or `nil` if there is no room.
+            var drawn: Int? = fitsLimit ? 0 : nil
             if growth > 0, let ticket { drawn = core.delegate?.draw(growth, from: ticket, countedBytes: counted) }
             guard let drawn else {
                 return .failure(.noRoom(usedBytes: used, limit: ephemeralLimit, "no room for \(growth) more bytes"))
@@ -96,6 +98,7 @@ extension Session {
                 self.core.withLock { core in
                     core.ephemerals.complete(change, result)
                     guard let ticket, case .failure(let failure) = result, !failure.outcomeIsUnknown else { return }
+                    // The request has created nothing, so restore the reservation.
                     _ = core.delegate?.draw(-drawn, from: ticket, countedBytes: core.ephemerals.bytes)
                 }
                 delegate?.sessionDidGainCapacity(self)

@@ -89,9 +89,10 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         var lifetime: Duration
 
         init(_ timeout: Duration, _ configuration: Configuration, _ injectedBugs: InjectedBugs) {
-            relayAllowance =
-                injectedBugs.assumesInstantRelay
-                ? .zero : min(configuration.tick.map { $0 / 2 } ?? timeout / 4, timeout / 4)
+            // Servers allow no session timeout below two ticks.
+            let longestHalfTick = timeout / 4
+            let halfTick = configuration.tick.map { $0 / 2 } ?? longestHalfTick
+            relayAllowance = injectedBugs.assumesInstantRelay ? .zero : min(halfTick, longestHalfTick)
             writeSpacing = timeout / 12
             provisionalAllowance = relayAllowance + writeSpacing
             half = timeout / 2
@@ -161,6 +162,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         floor = later(later(floor, lastSeenDisconnected), last)
         intervals = Intervals(timeout, configuration, injectedBugs)
         if timeout < self.timeout {
+            // The new server has negotiated a shorter timeout, which also shortens the existing lease.
             validUntil = base.map { min(validUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
             confirmedUntil = confirmedBase.map { min(confirmedUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
         }
@@ -195,6 +197,8 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         Self.keep(RoundTrip(start: start, end: end), in: &activities, for: timeout, resolution: intervals.resolution)
     }
 
+    /// Extends the lease after a quorum write. The write confirms the latest one that ended at least ``writeSpacing``
+    /// before it started, or only the floor if there is none. It may also extend the lease provisionally by itself.
     private mutating func recordQuorumWrite(_ start: Instant, _ end: Instant, _ minimumRemaining: Duration) {
         defer {
             Self.keep(
@@ -202,8 +206,8 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         }
 
         let latestEnd = start.rewound(by: writeSpacing)
-        let first = quorumWrites.last { $0.end <= latestEnd }
-        let verifiedStart = injectedBugs.confirmsAfterOneWrite ? start : first?.start
+        let confirmedWrite = quorumWrites.last { $0.end <= latestEnd }
+        let verifiedStart = injectedBugs.confirmsAfterOneWrite ? start : confirmedWrite?.start
         if let confirmed = latest(endedBy: verifiedStart?.rewound(by: relayAllowance)) {
             confirmedBase = max(confirmedBase ?? confirmed, confirmed)
             confirmedUntil = max(confirmedUntil ?? confirmed, confirmed.advanced(by: intervals.lifetime))
@@ -212,7 +216,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
 
         // Do not extend a lease provisionally if it can be confirmed and has enough time left.
         let hasEnoughTime = validUntil.map { $0 > end.advanced(by: minimumRemaining) } ?? false
-        guard first == nil || !hasEnoughTime, wasRecentlyActive(before: start) else { return }
+        guard confirmedWrite == nil || !hasEnoughTime, wasRecentlyActive(before: start) else { return }
         if let provisional = latest(endedBy: start.rewound(by: intervals.provisionalAllowance)) {
             extendLease(provisional)
         }

@@ -88,7 +88,10 @@ extension Session {
         if let epoch { leaveWhenDrained(epoch: epoch) }
     }
 
-    /// Responses arrive in order, so one read usually suffices. Another thread may still have been about to send.
+    /// Leaves connection number `epoch` when its requests in flight have completed, or when a read gets no response.
+    ///
+    /// Responses arrive in order, so one read usually suffices. It is repeated if a request is still in flight, because
+    /// another thread may have been about to send that one.
     func leaveWhenDrained(epoch: UInt64) {
         submitWithoutParking(.exists(.root, watch: nil), within: timeout) { [self] result in
             guard isConnected(epoch: epoch) else { return }
@@ -146,11 +149,12 @@ extension Session {
         onRenewal?()
     }
 
+    /// Returns the request to send now and records that it is being sent, or returns `nil` if none is due yet.
     private func nextRenewalRequest(at now: Uptime, _ core: inout Core) -> RenewalRequest? {
         if let due = core.lease.nextRequestTime, due > now { return nil }
-        // The previous heartbeat is overdue, although the server keeps responding to the requests ahead of it.
         let isResponding = core.silence.length(at: now) < core.lease.intervals.confirmation / 2
         if core.lease.isHeartbeatInFlight, isResponding, core.requests.backlog.isBusy {
+            // The previous heartbeat is overdue, although the server keeps responding to the requests ahead of it.
             core.lease.lastDelayByOwnRequests = now
         }
 
@@ -193,20 +197,26 @@ extension Session {
         }
     }
 
+    /// Schedules the next renewal, unless the heartbeat has failed at the check of one of its znodes. That znode has
+    /// been deleted or is unreadable, and the heartbeat is repeated without it.
     private func handleHeartbeatResult(_ monitored: [(id: MonitoredNodeID, node: NodePath)], _ result: RequestResult) {
         var rest = monitored
-        let (deleted, shouldRetry) = core.withLock { core -> (MonitoredNode?, Bool) in
+        let (deleted, shouldRetry) = core.withLock { core -> (deleted: MonitoredNode?, shouldRetry: Bool) in
             core.lease.isHeartbeatInFlight = false
             guard case .failure(let failure) = result, failure.code == .noNode || failure.code == .notAuthorized,
                 let index = failure.failedOperation, rest.indices.contains(index)
             else {
                 scheduleRenewal(&core)
-                return (nil, false)
+                return (deleted: nil, shouldRetry: false)
             }
             let id = rest.remove(at: index).id
-            let exists = failure.code == .notAuthorized
-            if exists { core.lease.monitoredNodes[id.key]?.isReadable = false }
-            let deleted = exists ? nil : core.lease.remove(id)
+            var deleted: MonitoredNode?
+            if failure.code == .notAuthorized {
+                // A check that is denied still shows that the znode exists.
+                core.lease.monitoredNodes[id.key]?.isReadable = false
+            } else {
+                deleted = core.lease.remove(id)
+            }
             // Send another heartbeat immediately. The other znodes are still unverified, and the znodes that the client
             // cannot read still need the session to be verified.
             core.lease.isHeartbeatInFlight = core.lease.monitoredNodes.count > 0

@@ -27,6 +27,8 @@ extension Session {
             return core.lease.endExpiredGrants(at: .now)
         }
         guard !ended.isEmpty else { return }
+        // Exclusion depends on this thread being punctual, so it only stops the holders. The ordinary timer thread
+        // then reports their losses.
         for onEnd in ended { onEnd(.mustStop(sessionEnd: nil)) }
         TimerThread.shared.schedule(at: .now) { for onEnd in ended { onEnd(.leaseEnded) } }
     }

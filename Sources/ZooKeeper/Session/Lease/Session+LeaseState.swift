@@ -100,13 +100,14 @@ extension Session {
 
         init(_ clock: LeaseClock<Uptime>, _ settings: LeaseSettings) {
             let timeout = clock.timeout
-            stopMargin = min(settings.stopMargin ?? timeout / 20, timeout / 4)
+            let defaultStopMargin = timeout / 20
+            stopMargin = min(settings.stopMargin ?? defaultStopMargin, timeout / 4)
             holderMargin = max(stopMargin, min(settings.minimumLeaseForHolder, timeout / 3))
             minimumRemaining = holderMargin + clock.writeSpacing * 1.5
             period = timeout / Session.renewalsPerTimeout
             confirmation = clock.writeSpacing * 1.05
             serverPause = timeout / 3
-            freshness = period + serverPause + timeout / 20
+            freshness = period + serverPause + defaultStopMargin
             longestGap = timeout - clock.relayAllowance - confirmation * 2 - holderMargin
         }
     }
@@ -161,6 +162,7 @@ extension Session {
             // revive a lease that has expired, because the timer is about to end the grants that depend on it.
             if grantCount > 0, let until = clock.validUntil, until <= end { return }
 
+            // Note a gap between responses that is too long for the lease to bridge. No grant may rely on such a lease.
             if let floor = clock.floor {
                 // A request that was meant for the previous connection has started before the floor.
                 let previous = max(floor, clock.activities.last?.start ?? floor)
