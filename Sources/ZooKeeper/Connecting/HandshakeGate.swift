@@ -35,6 +35,9 @@ final class HandshakeGate: Sendable {
     static func pollingInterval(ahead: Int) -> Duration { .milliseconds(min(5 + ahead, 250)) }
 
     /// Admits the handshake and returns `nil` if there is room for it.
+    ///
+    /// - Returns: Otherwise, the number of tickets ahead, and the number of successful handshakes in this line, whose
+    ///   growth shows that the line is moving.
     func waitingPosition(of ticket: Int, _ server: ServerRoute) -> (ahead: Int, successes: Int)? {
         state.withLock { state in
             guard var line = state.lines.removeValue(forKey: server) else { return nil }

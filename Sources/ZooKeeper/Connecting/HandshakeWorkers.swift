@@ -17,10 +17,15 @@ final class HandshakeWorkers: Sendable {
     private let state = Locked(State())
 
     /// Starts `handshake` now or when a thread is free, and returns `false` if the process cannot start a thread.
+    ///
+    /// A transport makes one attempt at a time, so `handshake` replaces any earlier one that is still waiting.
     func submit(_ handshake: @escaping Handshake) -> Bool {
         state.withLock { state in
-            if state.threadCount < Self.maximumThreads, DetachedThread.startNow("zk-handshake", { self.run(handshake) })
-            {
+            var hasStarted = false
+            if state.threadCount < Self.maximumThreads {
+                hasStarted = DetachedThread.startNow("zk-handshake") { self.run(handshake) }
+            }
+            if hasStarted {
                 state.threadCount += 1
                 state.waiting = nil
             } else if state.threadCount > 0 {

@@ -66,6 +66,7 @@ extension TransportError {
             case ProtocolStatus.dataInconsistency, ProtocolStatus.marshallingError, ProtocolStatus.newConfigNoQuorum,
                 ProtocolStatus.reconfigInProgress, ProtocolStatus.sslConnectionError:
                 (.server(status), false)
+            // The codes from `apiError` downwards are rejections. Those above it are system errors, with any outcome.
             default: (.server(status), status > ProtocolStatus.apiError)
             }
         self.init(code: code, mayBeExecuted: mayBeExecuted)

@@ -2,6 +2,8 @@
 extension ConnectionPolicy {
     /// The pause between a failed attempt and the next one.
     private static let retryDelay = Duration.milliseconds(40)
+    /// How long a handshake may wait for the KDC before ``failures(at:)`` lists that as a failure.
+    private static let silentKDCDelay = Duration.milliseconds(500)
     private static let maximumDials = 8
 
     /// How long a healthy server may take to respond. TCP connections start a quarter of this time apart.
@@ -17,7 +19,7 @@ extension ConnectionPolicy {
         for (attempt, start) in dials where now - start >= baseLimit {
             failures[attempt.target.route] = ConnectionFailure.timedOut.on(attempt.target.route)
         }
-        if let handshake, handshake.stage == .waitingForKDC, now - handshake.lastProgress > .milliseconds(500) {
+        if let handshake, handshake.stage == .waitingForKDC, now - handshake.lastProgress > Self.silentKDCDelay {
             failures[handshake.attempt.target.route] = ConnectionFailure.silentKDC.on(handshake.attempt.target.route)
         }
         return failures.values.sorted { $0.route < $1.route }
@@ -27,14 +29,14 @@ extension ConnectionPolicy {
 
     /// Records that a TCP connection is open.
     mutating func recordDial(_ attempt: Attempt) {
-        guard removeDial(attempt) else { return }
+        let wasPending = removeDial(attempt)
+        guard wasPending else { return }
         opened.append(attempt)
-        // Do not keep a more promising server waiting for long.
-        if let current = handshake?.attempt.target, case let limit = baseLimit,
-            rotation.silenceCount(of: attempt.target) < rotation.silenceCount(of: current)
-        {
-            handshake?.limit = limit
-        }
+        // Handshakes run one at a time. Do not let the current one keep a more promising server waiting for long.
+        guard let current = handshake?.attempt.target else { return }
+        let isMorePromising = rotation.silenceCount(of: attempt.target) < rotation.silenceCount(of: current)
+        let limit = baseLimit
+        if isMorePromising { handshake?.limit = limit }
     }
 
     mutating func beginHandshake(at now: Uptime) -> Attempt {
@@ -68,22 +70,41 @@ extension ConnectionPolicy {
     /// Records that an attempt or the established connection has failed.
     mutating func recordFailure(_ attempt: Attempt, _ failure: ConnectionFailure, at now: Uptime) {
         if connection == attempt { return leave(because: failure == .timedOut ? .timedOut : .closed) }
-        let stage = handshake?.attempt == attempt ? handshake.take()?.stage : nil
-        guard stage != nil || removeDial(attempt) else { return }
-        queuedActions.append(.close(attempt))
-        if stage == nil, outcomes.connectionCount == 0 { queuedActions.append(.checkSettings(attempt.target)) }
-        earliestDial = stage == nil ? min(earliestDial, now + Self.retryDelay) : now + Self.retryDelay
-        let isRepeated = failure.explanation != nil && outcomes.failures[attempt.target.route]?.explanation != nil
-        rotation.update(attempt.target) { [sessionTimeout] server in
+        let wasInHandshake = handshake?.attempt == attempt
+        let hasRenewedSession = wasInHandshake && handshake?.stage == .authenticating
+        if wasInHandshake {
+            handshake = nil
+            queuedActions.append(.close(attempt))
+            earliestDial = now + Self.retryDelay
+        } else {
+            let wasPending = removeDial(attempt)
+            guard wasPending else { return }
+            queuedActions.append(.close(attempt))
+            // An unreachable server must not hide a mistake in the TLS or SASL settings of a new session.
+            if outcomes.connectionCount == 0 { queuedActions.append(.checkSettings(attempt.target)) }
+            earliestDial = min(earliestDial, now + Self.retryDelay)
+        }
+        delayRetry(of: attempt.target, after: failure, wasInHandshake: wasInHandshake, at: now)
+        record(failure, of: attempt.target, renewedSession: hasRenewedSession, at: now)
+    }
+
+    /// Counts a server's failure, and decides when that server may be tried again.
+    private mutating func delayRetry(
+        of target: ServerTarget, after failure: ConnectionFailure, wasInHandshake: Bool, at now: Uptime
+    ) {
+        // A failure with an explanation, such as one of TLS or SASL, gets a longer pause if it follows another.
+        let isRepeated = failure.explanation != nil && outcomes.failures[target.route]?.explanation != nil
+        rotation.update(target) { [sessionTimeout] server in
             server.failureCount += 1
             // A timeout has been a sufficient pause.
             guard failure != .timedOut else { return }
-            if stage != nil { server.mayBeElecting = true }
+            if wasInHandshake { server.mayBeElecting = true }
             // The ensemble is probably electing a leader. Slow down if that takes long.
-            let pause = min(Self.retryDelay + sessionTimeout / (server.failureCount > 20 ? 30 : 60), .seconds(1))
+            let isTakingLong = server.failureCount > 20
+            let attemptsPerTimeout = isTakingLong ? 30 : 60
+            let pause = min(Self.retryDelay + sessionTimeout / attemptsPerTimeout, .seconds(1))
             server.retryTime = now + max(pause, isRepeated ? HandshakePolicy.retryDelay : .zero)
         }
-        record(failure, of: attempt.target, renewedSession: stage == .authenticating, at: now)
     }
 
     /// Records the result of ``Action/checkSettings(_:)``.
@@ -91,15 +112,17 @@ extension ConnectionPolicy {
         if outcomes.connectionCount == 0 { record(failure, of: target, renewedSession: false, at: now) }
     }
 
+    /// Passes a failure to the ``HandshakePolicy``, and ends the session if that policy requires it. Does nothing if
+    /// the session has already been ended, or no longer uses the server.
     private mutating func record(
         _ failure: ConnectionFailure, of target: ServerTarget, renewedSession: Bool, at now: Uptime
     ) {
-        guard rejection == nil, rotation.targets.contains(target),
-            let code = outcomes.record(
-                failure.on(target.route), renewedSession: renewedSession, at: now,
-                untried: rotation.targets.map(\.route) + pendingNames.map { ServerRoute(name: $0) },
-                sessionTimeout: sessionTimeout)
-        else { return }
+        guard rejection == nil, rotation.targets.contains(target) else { return }
+        let servers = rotation.targets.map(\.route) + pendingNames.map { ServerRoute(name: $0) }
+        let code = outcomes.record(
+            failure.on(target.route), renewedSession: renewedSession, at: now, untried: servers,
+            sessionTimeout: sessionTimeout)
+        guard let code else { return }
         closeAttempts { _ in true }
         rejection = ZooKeeperError(code, operation: "connect", detail: failures(at: now).summary)
         queuedActions.append(.endSession(code))
@@ -132,6 +155,7 @@ extension ConnectionPolicy {
         min(handshake.lastProgress + handshake.limit, handshake.start + sessionTimeout * 2 / 3)
     }
 
+    /// Fails the TCP connections that are overdue or exceed ``maximumDials``, oldest first, and an overdue handshake.
     mutating func abandonOverdueAttempts(at now: Uptime) {
         while let (attempt, start) = dials.first, now >= start + dialLimit || dials.count > Self.maximumDials {
             recordFailure(attempt, .timedOut, at: now)
@@ -139,7 +163,9 @@ extension ConnectionPolicy {
         // A check this late means that the process was paused, not that the server is slow.
         if let late = handshake, now > deadline(of: late) + late.limit / 2 { handshake?.lastProgress = now }
         guard let overdue = handshake, now >= deadline(of: overdue) else { return }
-        let avoidedUntil = urgentLimit == nil ? now : now + baseLimit * 2
+        // A silent handshake blocks all other attempts, so prefer the other servers while a lease may be running out.
+        let mayHaveLease = urgentLimit != nil
+        let avoidedUntil = mayHaveLease ? now + baseLimit * 2 : now
         rotation.update(overdue.attempt.target) { server in
             server.silenceCount += 1
             server.avoidedUntil = avoidedUntil

@@ -79,7 +79,9 @@ struct ConnectionPolicy: Sendable {
         if !queuedActions.isEmpty { return queuedActions.removeFirst() }
         if handshake == nil, !opened.isEmpty { return .handshake(beginHandshake(at: now)) }
         var due = attemptDeadline
-        if handshake == nil, connection == nil, suspensionCount == 0, rejection == nil,
+        let needsConnection = handshake == nil && connection == nil
+        let mayConnect = suspensionCount == 0 && rejection == nil
+        if needsConnection, mayConnect,
             let (target, time) = rotation.next(at: max(now, earliestDial), besides: dials.map(\.attempt.target))
         {
             guard time > now else { return .dial(beginAttempt(to: target, at: now)) }
@@ -102,9 +104,9 @@ struct ConnectionPolicy: Sendable {
     /// Records that the server has accepted the session with this timeout.
     mutating func recordConnection(_ attempt: Attempt, timeout: Duration) {
         guard let start = handshake?.start, handshake?.attempt == attempt else { return }
-        // Limit the rate of connections to a peer that accepts the session and then closes the connection.
         handshake = nil
         connection = attempt
+        // Limit the rate of connections to a peer that accepts the session and then closes the connection.
         earliestDial = start + .milliseconds(100)
         // A peer that is not a server can report any value.
         sessionTimeout = max(timeout, .milliseconds(100))
@@ -133,6 +135,7 @@ struct ConnectionPolicy: Sendable {
             // A load balancer may choose the stalled server again, so leave time for several attempts.
             urgentLimit = sessionTimeout / 32
         } else {
+            // Prefer the other servers for a while, because a silent handshake would block all other attempts.
             rotation.update(stalled) { [baseLimit] in $0.avoidedUntil = now + baseLimit * 2 }
         }
     }

@@ -44,26 +44,19 @@ struct FailoverPolicy: Sendable {
     /// - Parameter jitter: A random number in `0..<1`, which keeps the clients of one server from probing together.
     init(jitter: Double) { self.jitter = jitter }
 
+    /// Advances the probe, a temporary session that must commit twice during one silence before the session moves.
+    ///
     /// - Parameter silence: The current silence, or `nil` if no request is waiting for a response.
     mutating func nextAction(at now: Uptime, during silence: Session.Silence?) -> Action {
         if case .idle = phase {
             guard let silence else { return .wait(until: nil) }
-            var due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
-            // A large response on a slow link stalls every connection. Unless a holder is at risk, let the retry finish.
-            if silence.deadline == nil, let lastMove { due = max(due, lastMove + silence.timeout) }
-            guard now >= due else { return .wait(until: due) }
-            let isRetry = probe?.silence.start == silence.start
-            // The caller may notice a silence only at the next renewal, which must not postpone the move.
-            let start = isRetry ? now : min(now, max(due, silence.start + silence.step))
-            phase = .connecting
-            probe = (start, silence)
-            earliestProbe = now + silence.step / 2
-            return .openProbe(limit: silence.step, isRetry: isRetry)
+            return openProbeIfDue(at: now, during: silence)
         }
         guard let silence, silence.start == probe?.silence.start else { return closeNeedlessProbe() }
         switch phase {
         case .connecting: return .wait(until: now + silence.step)
         case .ready(let lastCommit):
+            // Delay the second commit. If all servers were only paused, the session's own responds in the meantime.
             if let lastCommit, let start = probe?.start {
                 let due = max(start + silence.step, lastCommit + silence.step / 2)
                 guard now >= due else { return .wait(until: due) }
@@ -75,12 +68,30 @@ struct FailoverPolicy: Sendable {
             phase = .finished
             lastMove = now
             return .move
+        // The commit has timed out, the probe has failed, or the session has moved.
         case .idle, .committing, .finished:
             phase = .idle
             return .closeProbe
         }
     }
 
+    /// Opens a probe once the silence has lasted for one step, or up to 1/5 less because of the jitter.
+    private mutating func openProbeIfDue(at now: Uptime, during silence: Session.Silence) -> Action {
+        var due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
+        // A large response on a slow link stalls every connection. Unless a holder is at risk, let the retry finish.
+        let hasHolder = silence.deadline != nil
+        if !hasHolder, let lastMove { due = max(due, lastMove + silence.timeout) }
+        guard now >= due else { return .wait(until: due) }
+        let isRetry = probe?.silence.start == silence.start
+        // The caller may notice a silence only at the next renewal, which must not postpone the move.
+        let start = isRetry ? now : min(now, max(due, silence.start + silence.step))
+        phase = .connecting
+        probe = (start, silence)
+        earliestProbe = now + silence.step / 2
+        return .openProbe(limit: silence.step, isRetry: isRetry)
+    }
+
+    /// Closes the probe because its silence has ended. The probe counts as slow if it had not committed by then.
     private mutating func closeNeedlessProbe() -> Action {
         switch phase {
         case .connecting, .ready(lastCommit: nil), .committing(_, isSecond: false):

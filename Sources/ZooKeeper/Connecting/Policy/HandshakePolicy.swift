@@ -33,22 +33,38 @@ struct HandshakePolicy {
     ///
     /// - Parameters:
     ///   - renewedSession: Whether the server had accepted the session before the attempt failed.
-    ///   - untried: The servers that are not known to have failed in another way.
+    ///   - servers: All servers that the session can try, including those that have already failed.
     mutating func record(
-        _ failure: ConnectionFailure, renewedSession: Bool, at now: Uptime, untried: [ServerRoute],
+        _ failure: ConnectionFailure, renewedSession: Bool, at now: Uptime, untried servers: [ServerRoute],
         sessionTimeout: Duration
     ) -> ZooKeeperError.Code? {
         failures[failure.route] = failure
+        let isEstablished = connectionCount > 0
         if renewedSession {
             let first = firstRenewal ?? now
             firstRenewal = first
-            // The servers keep the session for one more timeout, which must end within two timeouts of the first failure.
-            if connectionCount > 0, now - first >= sessionTimeout / 2 { return .authenticationFailed }
+            // Such attempts keep the session's locks alive although it cannot use them. The servers keep the session
+            // for one more timeout, which must end within two timeouts of the first failure.
+            if isEstablished, now - first >= sessionTimeout / 2 { return .authenticationFailed }
         }
-        guard untried.allSatisfy({ failures[$0] != nil }) else { return nil }
-        let codes = failures.sorted { $0.key < $1.key }.compactMap(\.value.code)
+        let hasEveryServerFailed = servers.allSatisfy { failures[$0] != nil }
+        guard hasEveryServerFailed else { return nil }
+        return isEstablished ? codeThatEndsEstablishedSession : codeThatEndsNewSession
+    }
+
+    /// A new session ends with a failure that retrying cannot fix, so that its callers learn the cause.
+    private var codeThatEndsNewSession: ZooKeeperError.Code? {
         // A server that closes connections may be starting or overloaded, and may then accept this client.
-        if connectionCount == 0 { return failures.values.contains(where: \.isUnansweredHandshake) ? nil : codes.first }
-        return firstRenewal != nil && codes.contains(.authenticationFailed) ? .authenticationFailed : nil
+        if failures.values.contains(where: \.isUnansweredHandshake) { return nil }
+        return failures.sorted { $0.key < $1.key }.compactMap(\.value.code).first
+    }
+
+    /// When every server has failed, an established session ends only if an authentication has failed and an attempt
+    /// has renewed the session, because retrying would then keep its locks indefinitely. Attempts that do not renew the
+    /// session keep no lock, and it may still be resumed.
+    private var codeThatEndsEstablishedSession: ZooKeeperError.Code? {
+        let hasBeenRenewed = firstRenewal != nil
+        let hasFailedAuthentication = failures.values.contains { $0.code == .authenticationFailed }
+        return hasBeenRenewed && hasFailedAuthentication ? .authenticationFailed : nil
     }
 }

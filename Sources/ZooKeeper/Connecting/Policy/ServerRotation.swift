@@ -33,6 +33,7 @@ struct ServerRotation: Sendable {
     ///   family may be broken, so an untried address of the other family goes next, as in RFC 8305.
     func next(at now: Uptime, besides pending: [ServerTarget]) -> (target: ServerTarget, time: Uptime)? {
         let idle = servers.filter { !pending.contains($0.target) }
+        // A server is avoided only while another one can be tried instead.
         let hasAlternative = idle.contains { $0.avoidedUntil <= now }
         let candidates = idle.map {
             (target: $0.target, time: max(now, $0.retryTime, hasAlternative ? $0.avoidedUntil : now))
