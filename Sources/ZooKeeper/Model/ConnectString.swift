@@ -80,12 +80,15 @@ struct ConnectString: Hashable, Sendable {
         let fields = rest.split(separator: ":", omittingEmptySubsequences: false)
         guard fields.count > 2 else { return nil }
         let shown = String(item).printable
-        if fields[0].allSatisfy(\.isHexDigit), fields.count >= 8 || fields.dropLast().dropFirst().contains("") {
+        // An IPv6 address has eight groups of hexadecimal digits, unless `::` replaces some of them.
+        let hasDoubleColon = fields.dropLast().dropFirst().contains("")
+        if fields[0].allSatisfy(\.isHexDigit), fields.count >= 8 || hasDoubleColon {
             return "write an IPv6 address in brackets before its port, as in '[::1]:2181', instead of '\(shown)'"
         }
-        let isMember = fields[1...2].allSatisfy { UInt16($0) != nil }
+        // A server's own configuration lists each member as `host:2888:3888`.
+        let hasTwoPorts = fields[1...2].allSatisfy { UInt16($0) != nil }
         return "more than one ':' in '\(shown)': use host:port,host:port/chroot"
-            + (isMember ? " with each server's clientPort, not its quorum and election ports" : "")
+            + (hasTwoPorts ? " with each server's clientPort, not its quorum and election ports" : "")
     }
 
     private static func server(_ item: Substring) -> Result<Server, ValidationError> {

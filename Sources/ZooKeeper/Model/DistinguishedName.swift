@@ -5,8 +5,14 @@
 enum DistinguishedName {
     private struct Attribute {
         var text: String
-        /// Java lists the attributes of one component in the order of their DER encodings.
+        /// The DER encoding of the type and the value.
         var encoding: [UInt8]
+    }
+
+    private enum Tag {
+        static let objectIdentifier: UInt8 = 0x06
+        static let utf8String: UInt8 = 0x0C
+        static let sequence: UInt8 = 0x30
     }
 
     /// The attributes that Java has names for.
@@ -33,7 +39,8 @@ enum DistinguishedName {
 
     /// Returns Java's form of `subject`, or `subject` itself if it is in none of OpenSSL's forms.
     static func javaForm(of subject: String) -> String {
-        let text = Array(subject.utf8.dropFirst(subject.hasPrefix("subject=") ? 8 : 0))
+        let label = "subject="
+        let text = Array(subject.utf8.dropFirst(subject.hasPrefix(label) ? label.utf8.count : 0))
         // Without `-nameopt`, OpenSSL 3.0 prints `O = Shop, CN = alice`, which has the opposite order.
         let isSpaced = text.prefix { $0 != UInt8(ascii: "=") }.last == UInt8(ascii: " ")
         var components: [String] = []
@@ -41,33 +48,35 @@ enum DistinguishedName {
             let parts = split(component, at: "+")
             let attributes = parts.compactMap { attribute(isSpaced ? trimmed($0) : $0, isSpaced: isSpaced) }
             guard attributes.count == parts.count else { return subject }
+            // Java lists the attributes of one component in the order of their DER encodings.
             let sorted = attributes.sorted { $0.encoding.lexicographicallyPrecedes($1.encoding) }
             components.append(sorted.map(\.text).joined(separator: "+"))
         }
         return (isSpaced ? components.reversed() : components).joined(separator: ",")
     }
 
+    /// Converts one `name=value` to Java's form, or returns `nil` if the name is unknown or the text is malformed.
     private static func attribute(_ text: ArraySlice<UInt8>, isSpaced: Bool) -> Attribute? {
         guard let equals = text.firstIndex(of: UInt8(ascii: "=")) else { return nil }
-        let sides = [text[..<equals], text[(equals + 1)...]].map { isSpaced ? trimmed($0) : $0 }
-        let given = String(decoding: sides[0], as: UTF8.self)
+        let nameText = isSpaced ? trimmed(text[..<equals]) : text[..<equals]
+        let valueText = isSpaced ? trimmed(text[(equals + 1)...]) : text[(equals + 1)...]
+        let given = String(decoding: nameText, as: UTF8.self)
         let name = given == "street" ? "STREET" : given
         let identifier = named[name] ?? numbered[name] ?? name
         let arcs = identifier.split(separator: ".").map { UInt32($0) }
         guard arcs.count >= 2, !arcs.contains(nil) else { return nil }
 
-        let isEncoded = sides[1].first == UInt8(ascii: "#")
-        guard let value = isEncoded ? bytes(ofHexadecimal: sides[1].dropFirst()) : unescaped(sides[1]) else {
+        // A value that starts with `#` is a DER encoding in hexadecimal.
+        let isEncoded = valueText.first == UInt8(ascii: "#")
+        guard let value = isEncoded ? bytes(ofHexadecimal: valueText.dropFirst()) : unescaped(valueText) else {
             return nil
         }
-        let encoded = isEncoded ? value : tagged(stringTypes[name] ?? 0x0C, value)
-        let shown =
-            named[name] != nil && !isEncoded
-            ? "\(name)=\(escaped(value))"
-            : "\(named[name] == nil ? identifier : name)=#"
-                + encoded.map { String(0x100 + Int($0), radix: 16).dropFirst() }.joined()
-        return Attribute(
-            text: shown, encoding: tagged(0x30, tagged(6, encoding(ofArcs: arcs.compactMap { $0 })) + encoded))
+        let encoded = isEncoded ? value : tagged(stringTypes[name] ?? Tag.utf8String, value)
+        let hasJavaName = named[name] != nil
+        let shownName = hasJavaName ? name : identifier
+        let shownValue = hasJavaName && !isEncoded ? escaped(value) : "#" + hexadecimal(encoded)
+        let type = tagged(Tag.objectIdentifier, encoding(ofArcs: arcs.compactMap { $0 }))
+        return Attribute(text: "\(shownName)=\(shownValue)", encoding: tagged(Tag.sequence, type + encoded))
     }
 
     // MARK: Text
@@ -88,6 +97,7 @@ enum DistinguishedName {
         return rest.dropLast(rest.reversed().prefix { $0 == UInt8(ascii: " ") }.count)
     }
 
+    /// Removes the quotes, and resolves escapes such as `\C3` and `\,`. Returns `nil` if the last escape is incomplete.
     private static func unescaped(_ text: ArraySlice<UInt8>) -> [UInt8]? {
         var rest = text
         var value = [UInt8]()
@@ -105,6 +115,7 @@ enum DistinguishedName {
         return value
     }
 
+    /// Escapes special characters, and leading and trailing spaces. If `value` has only spaces, all are escaped.
     private static func escaped(_ value: [UInt8]) -> String {
         let space = UInt8(ascii: " ")
         let backslash = UInt8(ascii: "\\")
@@ -114,6 +125,11 @@ enum DistinguishedName {
             index < start || index > end || #",=+<>#;"\"#.utf8.contains(byte) ? [backslash, byte] : [byte]
         }
         return String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// Returns two digits for each byte. Adding 0x100 and dropping its digit keeps a leading zero.
+    private static func hexadecimal(_ bytes: [UInt8]) -> String {
+        bytes.map { String(0x100 + Int($0), radix: 16).dropFirst() }.joined()
     }
 
     private static func bytes(ofHexadecimal text: ArraySlice<UInt8>) -> [UInt8]? {
@@ -130,6 +146,8 @@ enum DistinguishedName {
             + contents
     }
 
+    /// Returns the DER contents of an object identifier (X.690, section 8.19). The first two arcs share one number.
+    /// Each number is written in groups of seven bits, and all of its bytes but the last have the high bit set.
     private static func encoding(ofArcs arcs: [UInt32]) -> [UInt8] {
         let first = UInt64(arcs[0]) * 40 + UInt64(arcs[1])
         return ([first] + arcs.dropFirst(2).map { UInt64($0) }).flatMap { arc -> [UInt8] in

@@ -19,11 +19,14 @@ struct EnsembleMembers {
         return Array(members.filter { isLocal || !Self.isLoopback($0.host) }.prefix(Self.maximumCount))
     }
 
+    /// Returns the client addresses in a line such as `server.1=zk1:2888:3888:participant;0.0.0.0:2181`. The part after
+    /// the semicolon may be absent or only a port. If it names no host, the hosts before it are used.
     private func servers(of line: Substring) -> [ConnectString.Server] {
         let fields = line.drop { $0 != "=" }.dropFirst().split(separator: ";", omittingEmptySubsequences: false)
         let client = fields.dropFirst().first.flatMap { Self.server($0.contains(":") ? "\($0)" : "0.0.0.0:\($0)") }
         let commonPort = Set(listed.map(\.port)).count == 1 ? listed.first?.port : nil
-        guard let port = usesTLS ? commonPort ?? client?.port : client?.port ?? commonPort else { return [] }
+        // The line has only the plaintext port, so with TLS, prefer the one that the connect string's servers share.
+        guard let port = usesTLS ? (commonPort ?? client?.port) : (client?.port ?? commonPort) else { return [] }
         if let client, !Self.isWildcard(client.host) { return [.init(host: client.host, port: port)] }
         // A member can have several addresses for its peers.
         return fields[0].split(separator: "|").compactMap { address in

@@ -20,16 +20,20 @@ package struct SessionRecord: Sendable {
 }
 
 extension SessionRecord {
+    /// Parses ``text``, which has three numbers and the 16 bytes of the password. Fails if a value is out of range.
     package init?(text: some StringProtocol) {
         let fields = text.split(separator: " ")
         let numbers = fields.prefix(3).compactMap { Int64($0) }
         let password = fields.dropFirst(3).compactMap { UInt8($0) }
-        guard fields.count == 19, numbers.count == 3, password.count == 16, numbers[0] != 0,
-            (1...3_600_000).contains(numbers[1]),
-            SessionFile.closeDelays.contains(.milliseconds(numbers[2]))
-        else { return nil }
+        guard fields.count == 3 + 16, numbers.count == 3, password.count == 16 else { return nil }
+        let id = numbers[0]
+        let timeoutMilliseconds = numbers[1]
+        let hourInMilliseconds: Int64 = 3_600_000
+        guard id != 0, (1...hourInMilliseconds).contains(timeoutMilliseconds) else { return nil }
+        let closeDelay: Duration = .milliseconds(numbers[2])
+        guard SessionFile.closeDelays.contains(closeDelay) else { return nil }
         self.init(
-            identity: SessionIdentity(id: numbers[0], password: password), timeout: .milliseconds(numbers[1]),
-            closeDelay: .milliseconds(numbers[2]))
+            identity: SessionIdentity(id: id, password: password), timeout: .milliseconds(timeoutMilliseconds),
+            closeDelay: closeDelay)
     }
 }
