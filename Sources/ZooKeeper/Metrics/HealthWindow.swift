@@ -12,12 +12,15 @@ struct HealthWindow {
 
     /// Adds one sample of every session, and returns the worst value of each kind, or `nil` if there is no session.
     /// The queued calls are added up.
+    ///
+    /// The lease is the shortest of the last ``length`` samples, so that monitoring does not miss a brief drop.
     mutating func add(_ sessions: [SessionHealth]) -> SessionHealth? {
         defer { hasExpiredLease = false }
         guard var shortest = sessions.map(\.lease).min(by: { $0.fraction < $1.fraction }) else {
             leases = []
             return nil
         }
+        // A lease has expired since the previous sample, although the sessions may no longer show that.
         if hasExpiredLease { shortest.remaining = .zero }
         leases = leases.suffix(Self.length - 1) + [shortest]
         // Prefer the latest of equal samples, because the negotiated timeout may differ from the requested one.
