@@ -29,9 +29,14 @@ struct AddressBook: Sendable {
     /// - Parameter usesNames: Whether the connections use TLS or SASL, for which each name of an address is a target.
     func targets(usesNames: Bool) -> [ServerTarget] {
         let lists = servers.compactMap { addresses[$0] }
+        let longestCount = lists.map(\.count).max() ?? 0
         var seen = Set<String>()
-        let ordered = (0..<(lists.map(\.count).max() ?? 0)).flatMap { index in
-            lists.compactMap { index < $0.count && seen.insert($0[index]).inserted ? $0[index] : nil }
+        var ordered: [String] = []
+        for index in 0..<longestCount {
+            for list in lists where index < list.count {
+                let isNew = seen.insert(list[index]).inserted
+                if isNew { ordered.append(list[index]) }
+            }
         }
         let named = usesNames ? servers.filter { !HostResolver.isNumeric($0.host) } : []
         return ordered.flatMap { address in
