@@ -40,7 +40,13 @@ struct TimerHeap<Value> {
 
     @discardableResult
     mutating func remove(_ key: Key) -> Value? {
-        let value = values[key.slot]?.number == key.number ? values.remove(key.slot)?.value : nil
+        // If the timer has already fired or been removed, another one may be using its slot.
+        let value: Value?
+        if values[key.slot]?.number == key.number {
+            value = values.remove(key.slot)?.value
+        } else {
+            value = nil
+        }
         // Most timers are cancelled, because most acquisitions do not time out. Compact the heap so that their entries
         // do not accumulate.
         if heap.count > 64, heap.count > 2 * values.count {
