@@ -55,7 +55,8 @@ package final class LockedSessionFile: Sendable {
     {
         let bootFile = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC)
         defer { if bootFile >= 0 { close(bootFile) } }
-        guard let boot = try? read(bootFile).prefix(36), boot.count == 36 else {
+        let uuidLength = 36
+        guard let boot = try? read(bootFile).prefix(uuidLength), boot.count == uuidLength else {
             throw Failure(description: "the kernel's boot ID is unavailable; session files need Linux with /proc")
         }
         let descriptor = open(
@@ -63,6 +64,7 @@ package final class LockedSessionFile: Sendable {
         guard descriptor >= 0 else { throw .systemCall("open") }
         var status = stat()
         let isRegular = fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+        // From here on, `file` closes the descriptor on every exit, so it must outlive each use of the descriptor.
         let file = LockedSessionFile(descriptor, place: "\(boot) \(status.st_dev) \(status.st_ino)")
         guard isRegular, !isForClient || status.st_uid == geteuid() else {
             throw Failure(description: "it is not a regular file of this user; choose another path")
@@ -86,6 +88,7 @@ package final class LockedSessionFile: Sendable {
         let text = try Self.read(descriptor)
         guard !text.isEmpty else { return nil }
         try clear()
+        // The lines are the header, the place where the file was written, and the record.
         let lines = text.split(separator: "\n")
         guard text.utf8.count == Self.length, lines.count == 3, let record = SessionRecord(text: lines[2]) else {
             throw Failure(description: "it was damaged, so its session is left to expire")

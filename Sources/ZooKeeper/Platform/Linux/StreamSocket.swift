@@ -84,10 +84,12 @@ final class StreamSocket: Sendable {
             pollfd(fd: other?.descriptor ?? -1, events: Self.hangUp, revents: 0),
         ]
         while Uptime.now < deadline {
+            // Round the timeout up, so that the wait does not end just before the deadline.
             let count = poll(&entries, 2, Int32(clamping: (deadline - .now).milliseconds + 1))
             if count < 0, errno != EINTR { throw ConnectionFailure(number: errno) }
             guard count > 0 else { continue }
-            guard entries[1].revents == 0 else { break }
+            let isOtherClosed = entries[1].revents != 0
+            if isOtherClosed { break }
             return
         }
         throw .timedOut

@@ -2,9 +2,6 @@
 import _ZooKeeperMutex
 
 /// Blocks one thread until a deadline, which any thread can change during the wait.
-///
-/// The deadline includes time during which the machine is suspended, but the timeout of a ``Latch`` does not. The
-/// waiting thread therefore checks the clock at least once a second while a deadline is set.
 final class DeadlineTimer: Sendable {
     private let deadline = Locked<ContinuousClock.Instant?>(nil)
     private let deadlineChanged = Latch()
@@ -31,6 +28,8 @@ final class DeadlineTimer: Sendable {
                 continue
             }
             if remaining <= .zero { return }
+            // The deadline includes time during which the machine is suspended, but the timeout of a latch does not.
+            // Therefore check the clock at least once a second.
             deadlineChanged.wait(atMost: min(remaining, .seconds(1)))
         }
     }
