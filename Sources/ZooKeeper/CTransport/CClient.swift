@@ -26,6 +26,9 @@ package struct CClient: @unchecked Sendable {
     /// The C client's functions and constants, by their names in C.
     var c: czk_client { table.pointee }
 
+    /// The version that makes an operation apply to any version of a znode.
+    static var anyVersion: Int32 { -1 }
+
     /// Returns the C client's library, loading it on the first call.
     ///
     /// - Throws: ``ZooKeeperError/Code/libraryMissing`` if neither build can be loaded, or
@@ -94,6 +97,7 @@ package struct CClient: @unchecked Sendable {
             table.deallocate()
             throw .init(reason: "\(name): \(error.reason)")
         }
+        // The following settings are global, so leave them alone if other code already uses this copy of the library.
         if !isShared {
             // Keep the C client from seeding the application's `random()` to shuffle its list of servers.
             table.pointee.zoo_deterministic_conn_order(1)

@@ -30,6 +30,8 @@ extension CClientTransport: PolicyDrivenTransport {
     /// Performs the policy's actions. Only the event loop may call this.
     func runPolicy() {
         let ending = handle.withLock { handle -> (Session?, ZooKeeperError.Code)? in
+            // Stop once the session has ended or is closing. After a connection has been shut down, also wait
+            // until the C client has noticed that.
             while let pointer = handle.pointer, c.is_unrecoverable(pointer) == 0, !handle.isClosing,
                 handle.link?.isEnding != true
             {

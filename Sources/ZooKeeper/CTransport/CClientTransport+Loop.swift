@@ -35,24 +35,27 @@ extension CClientTransport {
 
     /// Processes at most one incoming packet.
     ///
-    /// - Returns: The session to notify, whether no data is left to read, and the socket that may need flushing.
+    /// - Returns: The session to notify, whether no data is left to read, and the socket that may need flushing, or
+    ///   -1 if there is none.
     private func processPacket(
         _ handle: inout Handle, _ readiness: EventLoop.Readiness, _ source: EventLoop.Source
-    ) -> (Session?, Bool, Int32) {
-        guard source.connection == 0 || source.connection == handle.connection else {
+    ) -> (session: Session?, isDone: Bool, socket: Int32) {
+        // Any socket other than the C client's is still connecting, or has been closed since the event.
+        guard source.isWakeup || source.connection == handle.connection else {
             finishDial(source.connection, &handle)
-            return (nil, true, -1)
+            return (session: nil, isDone: true, socket: -1)
         }
-        guard let pointer = handle.pointer, handle.socket >= 0 else { return (nil, true, -1) }
+        guard let pointer = handle.pointer, handle.socket >= 0 else { return (session: nil, isDone: true, socket: -1) }
         let isDone = inbox.collect {
             let wasConnected = c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE
             // Read even if only the timer has fired, which is the first event after the process resumes from a pause.
             // Also write, because the C client would otherwise wait until the socket is ready again.
-            let isDone = c.zookeeper_process(pointer, c.ZOOKEEPER_READ | c.ZOOKEEPER_WRITE) != ZOK.rawValue
+            let status = c.zookeeper_process(pointer, c.ZOOKEEPER_READ | c.ZOOKEEPER_WRITE)
             // An established connection skips this call, because it needs only reads until its timer fires.
             if !wasConnected || readiness.contains(.wakeup) { prepare(pointer) }
             if !handle.isClosing, !handle.sendOrder.queued.isEmpty { sendQueuedRequests(pointer, &handle) }
-            return isDone
+            // The status is `ZNOTHING` if there was no packet to read, and another error if the connection has failed.
+            return status != ZOK.rawValue
         }
         swap(&inbox.content.pointee.events, &inbox.delivering.pointee)
         return (inbox.delivering.pointee.isEmpty ? nil : handle.session, isDone, handle.socket)

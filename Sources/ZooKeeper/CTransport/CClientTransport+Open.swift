@@ -22,7 +22,9 @@ extension CClientTransport {
             case .success(let created): pointer = created
             case .failure(let error): return error
             }
-            _ = c.zoo_set_servers_resolution_delay(pointer, -1)
+            // By default, the C client resolves its placeholder address again whenever it checks its socket.
+            let never: Int32 = -1
+            _ = c.zoo_set_servers_resolution_delay(pointer, never)
             handle.pointer = pointer
             handle.session = session
             schedulePolicy()
@@ -34,7 +36,7 @@ extension CClientTransport {
     private func makeHandle(timeout: Duration) -> Result<OpaquePointer, ZooKeeperError> {
         defer { releaseThreads() }
         guard reserveThreads() else { return .failure(.threadShortage) }
-        let (pointer, number) = withUnsafePointer(to: endpoint.identity.map(clientid_t.init) ?? clientid_t()) {
+        let (pointer, errorNumber) = withUnsafePointer(to: endpoint.identity.map(clientid_t.init) ?? clientid_t()) {
             clientID in
             inbox.collect {
                 errno = 0
@@ -45,19 +47,21 @@ extension CClientTransport {
             }
         }
         if let pointer { return .success(pointer) }
-        if number == EMFILE || number == ENFILE { return .failure(.descriptorShortage(number)) }
+        if errorNumber == EMFILE || errorNumber == ENFILE { return .failure(.descriptorShortage(errorNumber)) }
         return .failure(
             ZooKeeperError(
                 .internalInconsistency, operation: "connect",
-                detail: "cannot initialize the C client: \(String(cString: strerror(number)))"))
+                detail: "cannot initialize the C client: \(String(cString: strerror(errorNumber)))"))
     }
 
+    /// Adds the transport and its alarm to the event loop, and returns the transport's number there.
     private func registerWithEventLoop() throws(ZooKeeperError) -> UInt32 {
         let alarm = inbox.alarm.open()
         let number = alarm == nil ? nil : EventLoop.shared.add(self)
         guard let alarm, let number,
-            EventLoop.shared.register(alarm, as: EventLoop.Source(transport: number, connection: 0)) == .added
+            EventLoop.shared.register(alarm, as: EventLoop.Source(wakeupOf: number)) == .added
         else {
+            // The step that failed has set `errno`. `EAGAIN` means that the loop's thread could not be started.
             let reason = errno
             if let number { EventLoop.shared.remove(number) }
             throw reason == EAGAIN ? .threadShortage : .descriptorShortage(reason)

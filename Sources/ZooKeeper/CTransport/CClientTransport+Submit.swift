@@ -8,14 +8,17 @@ extension CClientTransport {
     ///
     /// - Returns: The reason why the request was rejected, or `nil` if it was accepted.
     func submit(_ request: Request, _ id: RequestID) -> TransportError? {
-        let (status, socket) = handle.withLock { handle -> (Int32, Int32) in
-            guard let pointer = handle.pointer, !handle.isClosing else { return (ZCLOSING.rawValue, -1) }
+        let (status, socket) = handle.withLock { handle -> (status: Int32, socket: Int32) in
+            guard let pointer = handle.pointer, !handle.isClosing else { return (ZCLOSING.rawValue, socket: -1) }
             guard isConnected(pointer) else {
-                return (c.is_unrecoverable(pointer) == 0 ? ZCONNECTIONLOSS.rawValue : ZINVALIDSTATE.rawValue, -1)
+                let mayReconnect = c.is_unrecoverable(pointer) == 0
+                return (mayReconnect ? ZCONNECTIONLOSS.rawValue : ZINVALIDSTATE.rawValue, socket: -1)
             }
             if case .authenticate = request { sendBarrierRequest(pointer) }
             let isAdmitted = handle.sendOrder.admit(request, id, pendingCount: inbox.content.pointee.pendingCount)
-            let status = isAdmitted ? inbox.collect { enqueue(request, to: pointer, id) } : 0
+            // A request that is not admitted counts as accepted, because it is queued for `sendQueuedRequests`.
+            guard isAdmitted else { return (status: 0, handle.socket) }
+            let status = inbox.collect { enqueue(request, to: pointer, id) }
             return (status, handle.socket)
         }
         if socket >= 0 { Outbox.send(socket) }
@@ -61,6 +64,7 @@ extension CClientTransport {
         if status == 0 { inbox.content.pointee.pendingCount += 1 }
     }
 
+    /// Removes the watches from the C client, and returns `false` if it has to keep all of them.
     func dropWatches(_ watches: [RegisteredWatch]) -> Bool {
         // The multi-threaded build's threads use the same watch tables, and 3.8.0 does not lock them.
         guard !client.isThreaded else { return false }
@@ -70,10 +74,11 @@ extension CClientTransport {
                 for watch in watches {
                     countRequest(pointer)
                     // This removes the watch only locally. If the znode changes later, the server's event is ignored.
+                    let isLocal: Int32 = 1
                     _ = c.zoo_aremove_watches(
                         pointer, endpoint.chroot.full(watch.path),
                         watch.list == .children ? ZWATCHTYPE_CHILD : ZWATCHTYPE_DATA, Callbacks.watch,
-                        context(watch.id, watch.list), 1, nil, nil)
+                        watchContext(watch.id, watch.list), isLocal, nil, nil)
                 }
             }
             return true
@@ -97,6 +102,7 @@ extension CClientTransport {
         endpoint.chroot.full(request.path ?? .root).withCString { call(request, at: $0, on: pointer, id) }
     }
 
+    /// Calls the C function for `request`, and returns its status. If that is 0, a callback later delivers the result.
     private func call(_ request: Request, at path: UnsafePointer<CChar>, on pointer: OpaquePointer, _ id: RequestID)
         -> Int32
     {
@@ -111,26 +117,26 @@ extension CClientTransport {
                 }
             }
         case .delete(_, let version):
-            return c.zoo_adelete(pointer, path, version ?? -1, Callbacks.done, context)
+            return c.zoo_adelete(pointer, path, version ?? CClient.anyVersion, Callbacks.done, context)
         case .get(_, let watch):
             return c.zoo_awget(
-                pointer, path, watcher(watch), self.context(watch, .data), Callbacks.data, context)
+                pointer, path, watcher(watch), watchContext(watch, .data), Callbacks.data, context)
         case .set(_, let data, let version):
             return data.withCBytes { bytes, count in
-                c.zoo_aset(pointer, path, bytes, count, version ?? -1, Callbacks.stat, context)
+                c.zoo_aset(pointer, path, bytes, count, version ?? CClient.anyVersion, Callbacks.stat, context)
             }
         case .exists(_, let watch):
             return c.zoo_awexists(
-                pointer, path, watcher(watch), self.context(watch, .exists), Callbacks.stat, context)
+                pointer, path, watcher(watch), watchContext(watch, .exists), Callbacks.stat, context)
         case .children(_, let watch):
             return c.zoo_awget_children2(
-                pointer, path, watcher(watch), self.context(watch, .children), Callbacks.children, context)
+                pointer, path, watcher(watch), watchContext(watch, .children), Callbacks.children, context)
         case .getACL:
             return c.zoo_aget_acl(pointer, path, Callbacks.acl, context)
         case .setACL(_, let acl, let version):
             return acl.withCVector { acl in
                 c.zoo_aset_acl(
-                    pointer, path, version ?? -1, UnsafeMutablePointer(mutating: acl), Callbacks.done,
+                    pointer, path, version ?? CClient.anyVersion, UnsafeMutablePointer(mutating: acl), Callbacks.done,
                     context)
             }
         case .sync:
@@ -145,6 +151,7 @@ extension CClientTransport {
             return status == ZMARSHALLINGERROR.rawValue ? ZOK.rawValue : status
         case .commit(let operations):
             let buffer = TransactionBuffer(operations, beneath: endpoint.chroot, for: c)
+            // The C client writes the results to the buffer, which must therefore exist until the callback.
             inbox.transactions.withLock { $0[id.key] = buffer }
             let status = c.zoo_amulti(
                 pointer, Int32(operations.count), buffer.operations, buffer.results, Callbacks.committed, context)
@@ -157,7 +164,7 @@ extension CClientTransport {
         watch == nil ? nil : Callbacks.watch
     }
 
-    private func context(_ watch: WatchID?, _ list: WatchTable.List) -> UnsafeMutableRawPointer? {
+    private func watchContext(_ watch: WatchID?, _ list: WatchTable.List) -> UnsafeMutableRawPointer? {
         watch.flatMap { UnsafeMutableRawPointer(bitPattern: UInt(WatchContext($0, in: list).number)) }
     }
 }

@@ -47,7 +47,8 @@ extension CClientTransport {
         handle.withLock { handle in
             // Once the handle has been removed, only the thread that closes the transport may use the inbox.
             guard let pointer = handle.pointer else { return nil }
-            if source.connection != 0 { finishDial(source.connection, &handle) }
+            // This build monitors its own socket, so the event loop reports only sockets that are connecting.
+            if !source.isWakeup { finishDial(source.connection, &handle) }
             inbox.drainMailbox()
             if !handle.sendOrder.queued.isEmpty { inbox.collect { sendQueuedRequests(pointer, &handle) } }
             swap(&inbox.content.pointee.events, &inbox.delivering.pointee)

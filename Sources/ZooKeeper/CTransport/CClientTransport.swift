@@ -76,13 +76,15 @@ final class CClientTransport: NetworkTransport {
 
     /// Closes the handle, which can block for up to six seconds. Call this once, on a dedicated thread.
     func close() {
-        let socket = handle.withLock { handle in
+        let socketOfFinalRequest = handle.withLock { handle -> Int32? in
             handle.isClosing = true
             handle.dials = [:]
-            return handle.pointer.flatMap { sendFinalRequest($0) ? handle.socket : nil }
+            guard let pointer = handle.pointer else { return nil }
+            let isSent = sendFinalRequest(pointer)
+            return isSent ? handle.socket : nil
         }
-        if let socket {
-            Outbox.send(socket)
+        if let socketOfFinalRequest {
+            Outbox.send(socketOfFinalRequest)
             inbox.finalResponse.wait(atMost: .seconds(1))
         }
         let (pointer, loop, session) = handle.withLock { handle in
@@ -102,6 +104,7 @@ final class CClientTransport: NetworkTransport {
         inbox.transactions.withLock { $0 = [:] }
         inbox.alarm.close()
         LogRouter.shared.remove(inbox.log)
+        // The handle may have been the session's last owner. Release the session only now, and not under the lock.
         withExtendedLifetime(session) {}
     }
 

@@ -35,6 +35,9 @@ final class EventLoop: Sendable {
             self.connection = connection
         }
 
+        init(wakeupOf transport: UInt32) { self.init(transport: transport, connection: 0) }
+        var isWakeup: Bool { connection == 0 }
+
         init(_ data: UInt64) { self.init(transport: UInt32(truncatingIfNeeded: data), connection: UInt32(data >> 32)) }
         var data: UInt64 { UInt64(connection) << 32 | UInt64(transport) }
     }
@@ -44,7 +47,13 @@ final class EventLoop: Sendable {
         var isRunning = false
         var transports: [UInt32: CClientTransport] = [:]
         var relays: [UInt32: Relay] = [:]
-        var last: UInt32 = 0
+        var lastNumber: UInt32 = 0
+
+        /// Returns a number that no transport or relay is using, even after the numbers have wrapped around.
+        mutating func takeNumber() -> UInt32 {
+            repeat { lastNumber &+= 1 } while transports[lastNumber] != nil || relays[lastNumber] != nil
+            return lastNumber
+        }
     }
 
     private let state = Locked(State())
@@ -57,15 +66,18 @@ final class EventLoop: Sendable {
     /// Adds a relay, whose events use its number in place of a transport's.
     func add(_ relay: Relay) -> UInt32? { add { $0.relays[$1] = relay } }
 
+    /// Starts the loop if necessary, and calls `store` with an unused number.
+    ///
+    /// - Returns: That number, or `nil` if the process cannot create a file descriptor or a thread.
     private func add(_ store: @Sendable (inout State, UInt32) -> Void) -> UInt32? {
         state.withLock { state in
             if state.poller == nil { state.poller = Poller() }
             guard let poller = state.poller else { return nil }
             if !state.isRunning { state.isRunning = DetachedThread.startNow("zk-io") { [self] in run(poller) } }
             guard state.isRunning else { return nil }
-            repeat { state.last &+= 1 } while state.transports[state.last] != nil || state.relays[state.last] != nil
-            store(&state, state.last)
-            return state.last
+            let number = state.takeNumber()
+            store(&state, number)
+            return number
         }
     }
 
@@ -97,27 +109,31 @@ final class EventLoop: Sendable {
         var unfinished: [Source] = []
         while true {
             let count = poller.poll(into: &events, blocking: unfinished.isEmpty)
-            let others = unfinished
+            let carriedOver = unfinished
             unfinished = []
             for index in 0..<count {
                 let event = events[index]
                 let source = Source(event.token)
-                if !dispatch(to: source, readiness(event, source)) { unfinished.append(source) }
+                let isDrained = dispatch(to: source, readiness(event, source))
+                if !isDrained { unfinished.append(source) }
             }
-            for source in others where !unfinished.contains(where: { $0.transport == source.transport }) {
-                if !dispatch(to: source, .read) { unfinished.append(source) }
+            // Readiness is reported only once, so these sources must be read again even without a new event.
+            for source in carriedOver where !unfinished.contains(where: { $0.transport == source.transport }) {
+                let isDrained = dispatch(to: source, .read)
+                if !isDrained { unfinished.append(source) }
             }
             Outbox.sendAll()
         }
     }
 
     private func readiness(_ event: Poller.Event, _ source: Source) -> Readiness {
-        if source.connection == 0 { return .wakeup }
+        if source.isWakeup { return .wakeup }
         var readiness: Readiness = event.isWritable ? .write : []
         if event.isReadable { readiness.insert(.read) }
         return readiness
     }
 
+    /// Calls the transport or relay of `source`, unless it has been removed. Returns `true` if no data is left to read.
     private func dispatch(to source: Source, _ readiness: Readiness) -> Bool {
         if let transport = transport(source.transport) { return transport.processIO(readiness, source) }
         return state.withLock { $0.relays[source.transport] }?.processIO() ?? true

@@ -23,6 +23,9 @@ struct LogLine {
         return level == .warning && routine.contains { text.contains($0) } ? .debug : level
     }
 
+    /// Parses a line that ends in `ZOO_LEVEL@function@line: message`. Any other line becomes the message as a whole.
+    ///
+    /// - Parameter suppressed: The number of earlier lines that were not logged.
     init(_ text: String, suppressed: Int = 0) {
         metadata = [:]
         level = Self.level(of: text)

@@ -32,11 +32,13 @@ final class LoopAlarm: Sendable {
             if let earlier = state.due, earlier <= due { return }
             state.due = due
             let delay = max(.zero, due - .now)
-            if !usesEvent {
+            let isTimerDescriptor = !usesEvent
+            if isTimerDescriptor {
                 state.descriptor?.arm(after: delay)
             } else if delay == .zero {
                 state.descriptor?.signal()
             } else {
+                // An event descriptor cannot be armed, so the timer thread signals it.
                 TimerThread.shared.schedule(at: due.instant) { [weak self] in self?.signal() }
             }
         }

@@ -20,6 +20,9 @@ final class SocketLoan: Sendable {
         var hasEnded = false
     }
 
+    /// What the C client has closed.
+    private enum ClosedDescriptor { case notLent, socketOfEndedHandle, failedHandshake, establishedConnection }
+
     private let state = Locked(State())
     private let change = Latch()
     private let hasBorrowed = Locked(false)
@@ -54,18 +57,21 @@ final class SocketLoan: Sendable {
         }
         if isFirst, inbox.client.isThreaded { return -1 }
         let c = inbox.client.c
-        let (descriptor, wasSilent, hasEnded) = state.withLock { state in
+        let (descriptor, wasClosedSilently, hasEnded) = state.withLock { state in
             // If the C client (3.8.0) cannot send a request, it closes the connection without reporting that.
-            let wasSilent = state.wasEstablished && state.handle.map { c.zoo_state($0) } == c.ZOO_NOTCONNECTED_STATE
+            let wasClosedSilently =
+                state.wasEstablished && state.handle.map { c.zoo_state($0) } == c.ZOO_NOTCONNECTED_STATE
             state.lent = state.offered.take()
             state.wasEstablished = false
-            return (state.lent?.descriptor, wasSilent, state.hasEnded)
+            return (state.lent?.descriptor, wasClosedSilently, state.hasEnded)
         }
         if let descriptor { return descriptor }
-        if wasSilent {
+        if wasClosedSilently {
             inbox.receive(.linkChanged(.disconnected))
         } else if inbox.client.isThreaded {
-            // The thread has no other work. It read the clock before this call, so it has to call again afterwards.
+            // The I/O thread has no other work, so block it until the next offer, or briefly if there will be
+            // none. This call fails even after an offer, because the C client read the clock before the wait.
+            // Its next call gets the socket.
             if hasEnded { usleep(1000) } else { change.wait() }
         }
         errno = ENOTCONN
@@ -77,18 +83,22 @@ final class SocketLoan: Sendable {
         let c: czk_client = inbox.client.c
         // Do not pass `errno` on, because the C client sets it to `EHOSTDOWN` at the end of the stream.
         let failure: ConnectionFailure = errno == ETIMEDOUT ? .timedOut : .closed
-        let hasFailedHandshake = state.withLock { state -> Bool? in
-            guard state.lent?.descriptor == descriptor else { return nil }
+        let closed = state.withLock { state -> ClosedDescriptor in
+            guard state.lent?.descriptor == descriptor else { return .notLent }
             state.lent.take()?.shutDown()
-            guard let handle = state.handle, c.is_unrecoverable(handle) == 0 else { return false }
+            guard let handle = state.handle, c.is_unrecoverable(handle) == 0 else { return .socketOfEndedHandle }
             state.failure = failure
             state.wasEstablished = [c.ZOO_CONNECTED_STATE, c.ZOO_READONLY_STATE].contains(c.zoo_state(handle))
-            return !state.wasEstablished
+            return state.wasEstablished ? .establishedConnection : .failedHandshake
         }
-        if hasFailedHandshake == true { inbox.receive(.linkChanged(.disconnected)) }
+        switch closed {
+        case .notLent: return false
+        // The end of every loan needs a connection event, and the C client reports none in this case.
+        case .failedHandshake: inbox.receive(.linkChanged(.disconnected))
         // Let the C client request its next socket, in case it has closed this one silently.
-        if hasFailedHandshake == false { inbox.alarm.set(to: .now) }
-        return hasFailedHandshake != nil
+        case .establishedConnection, .socketOfEndedHandle: inbox.alarm.set(to: .now)
+        }
+        return true
     }
 }
 #endif

@@ -57,16 +57,18 @@ final class TransactionBuffer: @unchecked Sendable {
         ) {
             switch kinds[index] {
             case .create(let path, let data, let mode, let acl):
+                // The C client writes the created path to a buffer, with any sequence number and a terminating zero.
                 let capacity = chroot.length + path.string.utf8.count + 1 + sequenceSuffixCapacity
                 c.zoo_create_op_init(
                     operation, add(path), add(data), Int32(data.count), add(acl), mode.flags(c),
                     addZeros(capacity), Int32(capacity))
             case .delete(let path, let version):
-                c.zoo_delete_op_init(operation, add(path), version ?? -1)
+                c.zoo_delete_op_init(operation, add(path), version ?? CClient.anyVersion)
             case .set(let path, let data, let version):
-                c.zoo_set_op_init(operation, add(path), add(data), Int32(data.count), version ?? -1, addStat())
+                c.zoo_set_op_init(
+                    operation, add(path), add(data), Int32(data.count), version ?? CClient.anyVersion, addStat())
             case .check(let path, let version):
-                c.zoo_check_op_init(operation, add(path), version ?? -1)
+                c.zoo_check_op_init(operation, add(path), version ?? CClient.anyVersion)
             }
         }
 

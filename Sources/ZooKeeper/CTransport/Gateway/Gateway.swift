@@ -29,9 +29,12 @@ final class Gateway: Sendable {
     }
 
     /// Starts the handshakes on a connected socket, and returns the socket for the C client.
+    ///
+    /// - Parameter outer: The socket that is connected to the server.
     func open(_ attempt: ConnectionPolicy.Attempt, over outer: StreamSocket, for transport: CClientTransport)
         throws(ConnectionFailure) -> StreamSocket
     {
+        // The C client gets one end of the pair, and the gateway keeps the other.
         let (lent, inner) = try StreamSocket.pair()
         SocketOptions.setTCPOption(TCP_NODELAY, to: 1, on: outer.descriptor)
         let isStarted = workers.submit { [self, weak transport] in
@@ -45,6 +48,7 @@ final class Gateway: Sendable {
                 inner.shutDown()
             }
         }
+        // Report a shortage of threads with the error number of `pthread_create`.
         guard isStarted else { throw ConnectionFailure(number: EAGAIN) }
         return lent
     }

@@ -12,10 +12,10 @@ extension HandshakeGate {
         let ticket = takeTicket(for: server)
         var hasSucceeded = false
         defer { leave(ticket, server, hasSucceeded: hasSucceeded) }
-        var known: Int?
+        var previousSuccesses: Int?
         while let (ahead, successes) = waitingPosition(of: ticket, server) {
-            if successes != (known ?? successes) { onProgress() }
-            known = successes
+            if let previousSuccesses, successes != previousSuccesses { onProgress() }
+            previousSuccesses = successes
             // Poll, because the thread must also notice that its socket is closed.
             if client.waitUntilClosedByPeer(atMost: Self.pollingInterval(ahead: ahead)) { throw .timedOut }
         }

@@ -12,6 +12,8 @@ final class Relay: Sendable {
         /// The relay's number in the event loop, or `nil` while it is not running.
         var number: UInt32?
         var unsentToClient: ArraySlice<UInt8>
+
+        var isRunning: Bool { number != nil }
     }
 
     /// The number of buffers to copy in each direction before the event loop serves the other sessions.
@@ -37,11 +39,15 @@ final class Relay: Sendable {
         // Hold the lock, because the event loop may call the relay as soon as the first socket is registered.
         let failure = state.withLock { state -> ConnectionFailure? in
             state.number = EventLoop.shared.add(self)
-            if let source = state.number.map({ EventLoop.Source(transport: $0, connection: 1) }),
-                [server.socket, client].allSatisfy({ EventLoop.shared.register($0.descriptor, as: source) == .added })
-            {
-                return nil
+            if let number = state.number {
+                // A relay has only one connection, and handles the events of both sockets alike.
+                let source = EventLoop.Source(transport: number, connection: 1)
+                let areRegistered = [server.socket, client].allSatisfy {
+                    EventLoop.shared.register($0.descriptor, as: source) == .added
+                }
+                if areRegistered { return nil }
             }
+            // Read `errno` first, because ending the relay can overwrite it.
             defer { end(&state) }
             return ConnectionFailure(number: errno)
         }
@@ -53,11 +59,13 @@ final class Relay: Sendable {
     /// - Returns: `true` if no data is left to read.
     func processIO() -> Bool {
         state.withLock { state in
-            guard state.number != nil else { return true }
+            guard state.isRunning else { return true }
             do throws(ConnectionFailure) {
                 let isServerDrained = try forwardResponses(&state.unsentToClient)
-                return try forwardRequests() && isServerDrained
+                let isClientDrained = try forwardRequests()
+                return isClientDrained && isServerDrained
             } catch {
+                // Report a timeout separately, because the C client sees only that its socket is closed.
                 if error == .timedOut { onTimeout() }
                 end(&state)
                 return true
@@ -65,6 +73,9 @@ final class Relay: Sendable {
         }
     }
 
+    /// Copies bytes from the server to the C client.
+    ///
+    /// - Returns: `true` if the relay must now wait for a socket, or `false` if it has reached the iteration's limit.
     private func forwardResponses(_ unsent: inout ArraySlice<UInt8>) throws(ConnectionFailure) -> Bool {
         for _ in 0..<Self.maxBuffersPerIteration {
             // If the C client has closed its socket, `forwardRequests` delivers its last bytes and ends the relay.
@@ -75,6 +86,9 @@ final class Relay: Sendable {
         return false
     }
 
+    /// Copies bytes from the C client to the server.
+    ///
+    /// - Returns: `true` if the relay must now wait for a socket, or `false` if it has reached the iteration's limit.
     private func forwardRequests() throws(ConnectionFailure) -> Bool {
         for _ in 0..<Self.maxBuffersPerIteration {
             guard server.flush() else {

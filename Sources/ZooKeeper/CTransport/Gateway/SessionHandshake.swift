@@ -10,7 +10,7 @@ struct SessionHandshake {
     let outer: StreamSocket
     let inner: StreamSocket
     let deadline: Uptime
-    /// Called when the stage changes or the server has sent data.
+    /// Called with the new stage when it changes, and with `nil` when the server has sent data.
     let onProgress: (ConnectionPolicy.Stage?) -> Void
 
     /// Blocks until the connection is ready to be relayed.
@@ -19,8 +19,10 @@ struct SessionHandshake {
     func run() throws(ConnectionFailure) -> (channel: ServerChannel, response: [UInt8]) {
         let tls = try security.tls.map { connector throws(ConnectionFailure) in try TLSEngine(connector, host: host) }
         let sasl = try security.sasl?.makeExchange(host: host)
+        let sameStage: ConnectionPolicy.Stage? = nil
         var server = BlockingChannel(
-            channel: ServerChannel(outer, tls: tls), deadline: deadline, client: inner, onProgress: { onProgress(nil) })
+            channel: ServerChannel(outer, tls: tls), deadline: deadline, client: inner,
+            onProgress: { onProgress(sameStage) })
         try server.connect()
 
         // Obtain the ticket first, so that a client without one does not renew its session.
@@ -34,9 +36,12 @@ struct SessionHandshake {
         // If the transport has moved on to another server, this request would take the session away from it.
         guard let request, !inner.isClosedByPeer else { throw .timedOut }
         try server.send(request.framed)
+        // The response has a protocol version, the negotiated timeout, a session ID, and a 16-byte password
+        // with its length.
         let response = try server.receivePacket(minimumLength: 36)
-        // The negotiated timeout follows the protocol version. It is zero if the session has expired.
-        if let sasl, let firstToken, response.integer(at: 4) > 0 {
+        let timeoutOffset = 4
+        // The timeout is zero if the session has expired.
+        if let sasl, let firstToken, response.integer(at: timeoutOffset) > 0 {
             onProgress(.authenticating)
             try authenticate(with: sasl, firstToken, &server)
         }
@@ -47,14 +52,18 @@ struct SessionHandshake {
         with sasl: any SASLExchange, _ firstToken: [UInt8], _ server: inout BlockingChannel
     ) throws(ConnectionFailure) {
         let requestID: Int32 = 0
-        let opcode: Int32 = 102
+        let saslOpcode: Int32 = 102
+        // A response has a header with a request ID, a zxid and an error code. Unless there is an error, the
+        // length of a token and the token follow.
+        let errorOffset = 12
+        let headerLength = 16
+        let tokenOffset = 20
         var next: [UInt8]? = firstToken
         while let token = next {
-            try server.send(([UInt8](integer: requestID) + [UInt8](integer: opcode) + token.framed).framed)
-            // The response has a request ID, a zxid and an error code, followed by a token unless there is an error.
-            let response = try server.receivePacket(minimumLength: 16)
-            guard response.integer(at: 12) == 0 else { throw sasl.handleRejection() }
-            next = sasl.isComplete ? nil : try sasl.respond(to: Array(response.dropFirst(20)))
+            try server.send(([UInt8](integer: requestID) + [UInt8](integer: saslOpcode) + token.framed).framed)
+            let response = try server.receivePacket(minimumLength: headerLength)
+            guard response.integer(at: errorOffset) == 0 else { throw sasl.handleRejection() }
+            next = sasl.isComplete ? nil : try sasl.respond(to: Array(response.dropFirst(tokenOffset)))
         }
     }
 }
