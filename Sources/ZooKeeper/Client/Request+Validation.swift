@@ -3,6 +3,9 @@ extension Request {
     /// path and the ACL, exceeds its 1 MiB limit.
     static let maximumDataLength = 1_000_000
 
+    /// The number of bytes to allow for the headers and fixed fields of each operation in a transaction.
+    private static var operationOverhead: Int { 64 }
+
     /// The error that makes this request invalid even without a chroot, or `nil` if there is none.
     package var validationError: ZooKeeperError? { validationError(prefixLength: 0) }
 
@@ -34,10 +37,10 @@ extension Request {
         var total = 0
         for index in operations.indices {
             let (size, isOrdinary) = measure(operations, at: index)
-            total += prefixLength + size + 64
-            if !isOrdinary || size > maximumDataLength,
-                var error = validationError(operations[index], prefixLength: prefixLength)
-            {
+            total += prefixLength + size + operationOverhead
+            // Most operations are known to be valid by now, and skip the full validation.
+            let mayBeInvalid = !isOrdinary || size > maximumDataLength
+            if mayBeInvalid, var error = validationError(operations[index], prefixLength: prefixLength) {
                 error.failedOperation = index
                 return error
             }
@@ -57,12 +60,16 @@ extension Request {
         case .create(let path, let data, let mode, let acl):
             let length = path.string.utf8.count + data.count
             guard acl == .sharedOpen else { return (length + size(of: acl), false) }
-            return (length, isAllowedInTransaction(mode) && path.string.utf8.count > 1)
+            return (length, isAllowedInTransaction(mode) && isBelowRoot(path))
         case .set(let path, let data, _): return (path.string.utf8.count + data.count, true)
-        case .delete(let path, _): return (path.string.utf8.count, path.string.utf8.count > 1)
+        case .delete(let path, _): return (path.string.utf8.count, isBelowRoot(path))
         case .check(let path, _): return (path.string.utf8.count, true)
         }
     }
+
+    /// The root needs the full validation, because it cannot be deleted, or be created as a sequential znode in
+    /// a chroot.
+    @inline(__always) private static func isBelowRoot(_ path: NodePath) -> Bool { path.string.utf8.count > 1 }
 
     private static func validationError(_ operation: Transaction.Operation, prefixLength: Int) -> ZooKeeperError? {
         switch operation {

@@ -95,11 +95,15 @@ extension ServerClock {
                 if begin > last.instant { readings = [reading] }
                 return
             }
-            if abs(last.time(at: reading.instant) - moment.time) <= ServerClock.tolerance { readings.removeLast() }
+            // Keep the last reading before an adjustment, so that the adjustment does not change the age of
+            // earlier writes.
+            let wasClockAdjusted = abs(last.time(at: reading.instant) - moment.time) > ServerClock.tolerance
+            if !wasClockAdjusted { readings.removeLast() }
             readings.append(reading)
             if readings.count > Self.maximumCount { readings.removeFirst() }
         }
 
+        /// Returns whether `time` has elapsed since a write, or `nil` if that takes a new reading.
         func hasPassed(_ time: Duration, since write: WriteTimestamp, at now: ContinuousClock.Instant) -> Bool? {
             // The write happened after this reading, so it cannot be older than the reading.
             if let earlier = readings.last(where: { $0.moment.zxid < write.zxid }), now - earlier.instant < time {
@@ -108,9 +112,11 @@ extension ServerClock {
             guard let reading = readings.first(where: { write.zxid <= $0.moment.zxid }), let last = readings.last
             else { return nil }
             // If the write's timestamp is later than that of a subsequent reading, the clock was set back in between
-            // and the age of the write is unknown.
+            // and the age of the write is unknown. It then counts as old enough, but only on the basis of a
+            // recent reading.
             guard write.time - reading.moment.time <= ServerClock.tolerance else {
-                return now - last.instant < .milliseconds(ServerClock.tolerance) ? true : nil
+                let hasRecentReading = now - last.instant < .milliseconds(ServerClock.tolerance)
+                return hasRecentReading ? true : nil
             }
             return .milliseconds(reading.time(at: now) - write.time) >= time
         }

@@ -64,6 +64,7 @@ extension ZooKeeperClient.Configuration {
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
+        // A timeout without a unit may have been meant as milliseconds, so the client warns if it is very long.
         func hasUnit(_ key: ConfigKey) -> Bool { config.string(forKey: key)?.last?.isLetter == true }
         timeoutsWithoutUnit = (
             hasUnit("request.timeout") ? nil : requestTimeout, hasUnit("connect.timeout") ? nil : connectTimeout
@@ -232,6 +233,7 @@ extension ZooKeeperClient.Configuration {
             guard hasValue(key, config) else { return nil }
             throw invalidSetting("\(key) is neither a number nor a string: set it to a number of seconds")
         }
+        // The limit excludes infinity, NaN and huge numbers, for which `Duration.seconds` would trap.
         if let seconds = Double(text), abs(seconds) < 1e9 { return .seconds(seconds) }
         do {
             return try Duration(argument: text)

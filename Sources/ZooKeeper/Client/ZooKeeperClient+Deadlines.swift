@@ -64,7 +64,7 @@ extension ZooKeeperClient {
         let request = Request.commit(transaction.operations)
         if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
         // A slow write does not show when the leader read its clock, so it is repeated once.
-        for mayRepeat in [true, false] {
+        for isFirstWrite in [true, false] {
             let (reply, begin) = try await perform(request.operation, parent, mayRepeat: true) { session, deadline in
                 let begin = ContinuousClock.now
                 return await session.perform(request, deadline: deadline).map { ($0, begin) }
@@ -73,7 +73,7 @@ extension ZooKeeperClient {
                 let stat = results.lazy.compactMap({ if case .set(let stat) = $0 { stat } else { nil } }).first
             else { throw unexpectedResponse(request) }
             let latency = ContinuousClock.now - begin
-            if mayRepeat, latency >= .milliseconds(ServerClock.tolerance) { continue }
+            if isFirstWrite, latency >= .milliseconds(ServerClock.tolerance) { continue }
             return serverClock.record(.init(zxid: stat.mzxid, time: stat.mtime), sentAt: begin, latency: latency)
         }
     }

@@ -45,6 +45,7 @@ extension ZooKeeperClient {
             return
         } catch  where error.code == .noNode {
             guard let parent = path.parent else {
+                // The path is the chroot itself, so the missing parents are outside this client's namespace.
                 if let failure = await keeper.chroot.createParents(by: .now + configuration.requestTimeout) {
                     throw failure.error(operation: "create", path: path)
                 }

@@ -51,12 +51,16 @@ extension Session {
         "a quorum responds, but the session's lease is too short to grant a lock; retry in a few seconds, and check "
         + "whether the servers have paused or are slow"
 
+    /// Repeats a quorum write until the session's lease is long enough to grant a lock.
+    ///
+    /// At `deadline`, it reports the short lease, or throttling if a write was throttled and none has succeeded since.
     fileprivate func commitUntilLeaseIsValid(by deadline: ContinuousClock.Instant) async -> Result<Void, RequestFailure>
     {
         // The first commit may have been in flight during a pause, so repeat it immediately.
         var pause = Duration.zero
         var throttling: RequestFailure?
         while true {
+            let isRetry = pause > .zero
             reconnectIfLeaseIsStuck()
             let result = await checkQuorum(by: deadline).map { _ in }
             switch result {
@@ -67,7 +71,7 @@ extension Session {
             case .failure(let failure) where failure.code == .throttled: throttling = failure
             // The last attempt may have had too little time for a round trip.
             case .failure(let failure)
-            where failure.code == .requestTimedOut && pause > .zero && !silenceClock.showsOutage(at: .now):
+            where failure.code == .requestTimedOut && isRetry && !silenceClock.showsOutage(at: .now):
                 break
             case .success, .failure: return result
             }
@@ -75,7 +79,8 @@ extension Session {
                 return .failure(throttling ?? RequestFailure(.requestTimedOut, detail: Self.shortLeaseDetail))
             }
             // After a cancellation, the next request fails.
-            try? await Task.sleep(for: exchange(&pause, with: .milliseconds(250)))
+            try? await Task.sleep(for: pause)
+            pause = .milliseconds(250)
         }
     }
 }

@@ -86,6 +86,7 @@ extension ZooKeeperClient {
     ///
     /// - Returns: `false` if the data was not written and the caller must read the znode again.
     private func replace(_ path: NodePath, _ previous: Stat, by data: [UInt8]) async throws(ZooKeeperError) -> Bool {
+        // The error of an earlier attempt whose response was lost, and which a server may still execute.
         var loss: ZooKeeperError?
         while true {
             do throws(ZooKeeperError) {
@@ -99,6 +100,7 @@ extension ZooKeeperClient {
                 guard let current = try await readBack(path, after: error), current.stat.czxid == previous.czxid,
                     current.stat.version == previous.version
                 else { throw error }
+                // The znode is unchanged. Repeating the write is safe, because only one attempt can match the version.
                 loss = error
             }
         }

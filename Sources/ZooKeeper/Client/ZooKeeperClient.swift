@@ -38,11 +38,16 @@ public final class ZooKeeperClient: Sendable {
     init(_ configuration: Configuration, environment: ClientEnvironment) throws(ZooKeeperError) {
         self.configuration = configuration
         metadataProvider = configuration.logger.metadataProvider
+        // All sessions of this client share their authentication state through the scope.
         var scoped = configuration
         scoped.sasl?.scope = SASLScope(logger: configuration.logger)
         keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), environment: environment)
         bodyCancellations = keeper.bodyCancellations
-        scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.directory.hostNames } }
+        if let scope = scoped.sasl?.scope {
+            // The keeper owns the scope through its configuration, so a strong reference would form a cycle.
+            let hostNames: @Sendable () -> [String]? = { [weak keeper] in keeper?.directory.hostNames }
+            scope.hosts.withLock { $0 = hostNames }
+        }
         if !environment.isInMemory { configuration.logSettings() }
         for warning in configuration.unitWarnings { configuration.logger.report(.warning, "\(warning)") }
         if configuration.credentials.contains(where: \.isEmptyLogin) {

@@ -8,8 +8,8 @@ final class EarlyFailover: Sendable {
         var timer: TimerThread.ID?
         var probe: Session?
         var share: SharedProbe?
-        /// The number of probes that have been closed, which also identifies the current one.
-        var probeCount = 0
+        /// Identifies the current probe. It is also the number of probes that have been closed.
+        var probeNumber = 0
         /// The server of the previous probe.
         var lastProbed: ServerTarget?
     }
@@ -25,7 +25,7 @@ final class EarlyFailover: Sendable {
         self.factory = factory
     }
 
-    var closedProbeCount: Int { state.withLock { $0.probeCount } }
+    var closedProbeCount: Int { state.withLock { $0.probeNumber } }
 
     /// Performs the policy's actions. Call this on the timer thread.
     func checkForStall() {
@@ -35,7 +35,7 @@ final class EarlyFailover: Sendable {
             // A transport without addresses has no other server to move to.
             let silence = session?.transport.network == nil ? nil : session?.silence
             let (action, probe, number) = state.withLock {
-                ($0.policy.nextAction(at: .now, during: silence), $0.probe, $0.probeCount)
+                ($0.policy.nextAction(at: .now, during: silence), $0.probe, $0.probeNumber)
             }
             switch action {
             case .openProbe(let limit, let isRetry):
@@ -49,7 +49,8 @@ final class EarlyFailover: Sendable {
                 let probed = probe?.transport.network?.connectedTarget
                 let closed = state.withLock { state in
                     state.lastProbed = probed
-                    state.probeCount += 1
+                    // Later results of the closed probe no longer match this number, and are ignored.
+                    state.probeNumber += 1
                     state.probe = nil
                     directory.setProbe(nil, for: .failover)
                     return state.share.take()
@@ -66,6 +67,8 @@ final class EarlyFailover: Sendable {
         if let previous { TimerThread.shared.cancel(previous) }
     }
 
+    /// Opens or joins a probe, and reports its connection to the policy. This call can block.
+    ///
     /// The probe also tries the session's own address, after the others. It may be a load balancer, or only the one
     /// connection may have stalled.
     private func openProbe(_ number: Int, limit: Duration, avoiding suspect: ServerTarget?) {
@@ -73,27 +76,30 @@ final class EarlyFailover: Sendable {
         let known = network?.targets ?? []
         let targets = known.filter { $0 != suspect } + known.filter { $0 == suspect }
         // Behind a load balancer, it can take several attempts to reach another server.
-        let limit = targets.count == 1 ? limit / 2 : limit
+        let attemptLimit = targets.count == 1 ? limit / 2 : limit
         let configuration = client.configuration
         let key = SharedProbe.Key(
             stalled: network?.connectedTarget, suspect: suspect, targets: Set(targets),
             sessionTimeout: configuration.sessionTimeout, transport: configuration.transport, tls: configuration.tls,
             sasl: configuration.sasl, credentials: client.credentials)
-        let joined = SharedProbe.join(key) { factory.openTemporary(to: targets, urgentLimit: limit) { _, _ in } }
+        let joined = SharedProbe.join(key) { factory.openTemporary(to: targets, urgentLimit: attemptLimit) { _, _ in } }
         guard let (share, probe) = joined else { return record(forProbe: number) { $0.recordProbeFailure() } }
         let isWanted = state.withLock { state in
-            guard state.probeCount == number else { return false }
+            // The policy may have closed this probe while it was being opened.
+            guard state.probeNumber == number else { return false }
             state.probe = probe
             state.share = share
             directory.setProbe(probe, for: .failover)
             return true
         }
         guard isWanted else { return share.leave() }
+        // Only the first connection counts as a success. Any other event means that the probe has lost it or has ended.
         let (_, status) = probe.observe { [weak self] event in
             self?.record(forProbe: number) {
                 event == .connected(epoch: 1) ? $0.recordConnection() : $0.recordProbeFailure()
             }
         }
+        // The probe may have connected or failed before the observer was added.
         if status != .connecting {
             record(forProbe: number) { status == .connected ? $0.recordConnection() : $0.recordProbeFailure() }
         }
@@ -110,7 +116,7 @@ final class EarlyFailover: Sendable {
 
     private func record(forProbe number: Int, _ event: @escaping @Sendable (inout FailoverPolicy) -> Void) {
         TimerThread.shared.schedule(at: .now) { [self] in
-            state.withLock { if $0.probeCount == number { event(&$0.policy) } }
+            state.withLock { if $0.probeNumber == number { event(&$0.policy) } }
             checkForStall()
         }
     }

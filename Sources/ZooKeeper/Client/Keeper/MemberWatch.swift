@@ -32,22 +32,27 @@ final class MemberWatch: Sendable {
         if let previous { previous.owner.session?.unsubscribe(from: previous.id) }
         session.submit(.get(path, watch: watch), deadline: .firm(after: session.timeout)) { [self] result in
             switch result {
-            // A standalone server has no configuration.
             case .success(.data(let data, _)) where !data.isEmpty:
                 let isLocal = EnsembleMembers.isLoopback(HostResolver.split(source.address).host)
                 let members = EnsembleMembers(listed: listed.servers, usesTLS: usesTLS, isLocal: isLocal)
                     .servers(in: data)
-                guard members.isEmpty else { return handler(members) }
-                warnOnce("it lists no usable client address; add one to each server line")
+                if members.isEmpty {
+                    warnOnce("it lists no usable client address; add one to each server line")
+                } else {
+                    handler(members)
+                }
             case .failure(let failure) where failure.code.isServerResponse:
                 warnOnce("reading it failed with \(failure.code); allow this client to read it")
+            // A standalone server has an empty configuration. A read without a response is repeated by the next
+            // connection or refresh.
             case .success, .failure: break
             }
         }
     }
 
     private func warnOnce(_ problem: String) {
-        if state.withLock({ exchange(&$0.hasWarned, with: true) }) { return }
+        let hadWarned = state.withLock { exchange(&$0.hasWarned, with: true) }
+        if hadWarned { return }
         logger.report(.warning, "cannot follow /zookeeper/config: \(problem)")
     }
 }

@@ -57,8 +57,12 @@ final class OutageReporter: Sendable {
         reportOutage(since: outage.start, after: hasConnected ? timeout / 4 : .seconds(1))
     }
 
+    /// Records that the client has a connection again, and logs the outage unless it only preceded the first
+    /// connection.
     func end(_ session: Session) {
-        guard let outage = current.withLock({ $0.take() }), connectResult.current != nil else { return }
+        guard let outage = current.withLock({ $0.take() }) else { return }
+        let isFirstConnection = connectResult.current == nil
+        if isFirstConnection { return }
         var metadata: Logger.Metadata = [
             "zookeeper.server": "\(session.server ?? "?")",
             "zookeeper.outage": "\((Uptime.now - outage.start).milliseconds) ms",
@@ -82,6 +86,8 @@ final class OutageReporter: Sendable {
         if logger.logLevel <= .info, log.admits() { logger.report(.info, message, metadata: metadata) }
     }
 
+    /// Logs the new causes of the outage that began at `start`, first after `delay` and then every second until
+    /// it ends.
     private func reportOutage(since start: Uptime, after delay: Duration) {
         TimerThread.shared.schedule(at: .now + delay) { [weak self] in
             guard let self, !client.isClosed else { return }
@@ -94,6 +100,7 @@ final class OutageReporter: Sendable {
                 return outage
             }
             guard let previous else { return }
+            // Fail a call of `connect` now, instead of at its timeout.
             if let descriptorShortage { connectResult.resolve(.failure(descriptorShortage)) }
             for host in hosts where !previous.loggedHosts.contains(host) {
                 logger.report(.warning, "the DNS lookup of a server is slow", metadata: ["zookeeper.host": "\(host)"])
@@ -112,14 +119,16 @@ final class OutageReporter: Sendable {
     ///
     /// Such a server closes the connection just like one that is starting or overloaded, which is worth waiting for.
     private func checkWhetherServersUseTLS(_ failures: [ConnectionFailure]) {
-        guard let session = client.currentSession, session.epoch == 0, let transport = session.transport.network,
-            !chroot.wasFound
+        guard let session = client.currentSession, hasNeverConnected(session),
+            let transport = session.transport.network, !chroot.wasFound
         else { return }
         let probed = current.withLock { $0?.probedServers ?? [] }
         let closed = failures.filter { $0.isClosedByServer && !probed.contains($0.server) }.map(\.server)
         guard !closed.isEmpty else { return }
         DetachedThread.start("zk-probe") { [self] in
-            guard failures.count >= transport.targets.count else { return }
+            let hasEveryServerFailed = failures.count >= transport.targets.count
+            guard hasEveryServerFailed else { return }
+            // Claim the servers, so that each is probed only once even if several of these threads are running.
             let unprobed = current.withLock { current in
                 closed.filter { current?.probedServers.insert($0).inserted == true }
             }
@@ -129,7 +138,7 @@ final class OutageReporter: Sendable {
                 let address = HostResolver.address(of: server)
                 return usesTLS ? probe.lacksTLS(address) : probe.requiresTLS(address)
             }
-            guard let server = mismatch, session.epoch == 0 else { return }
+            guard let server = mismatch, hasNeverConnected(session) else { return }
             let problem =
                 usesTLS
                 ? "does not use TLS: connect to the server's secureClientPort"
@@ -141,6 +150,8 @@ final class OutageReporter: Sendable {
             connectResult.resolve(.failure(error))
         }
     }
+
+    private func hasNeverConnected(_ session: Session) -> Bool { session.epoch == 0 }
 
     // MARK: Errors
 
@@ -162,6 +173,7 @@ final class OutageReporter: Sendable {
         }
         var causes = errors.map { "\($0.code): \($0.detail)" }
         causes += connectionFailures.map(\.description)
+        // The detail of `hostNotFound` already lists the problems of the lookups.
         if outage != nil, failures.openError?.code != .hostNotFound {
             causes += directory.lookupProblems
         }

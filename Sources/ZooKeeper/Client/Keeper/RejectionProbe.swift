@@ -35,44 +35,45 @@ final class RejectionProbe: Sendable {
         }
     }
 
-    private func openProbe(for session: Session, _ epoch: UInt64) {
+    private func openProbe(for session: Session, _ lostEpoch: UInt64) {
         let servers = directory.servers
         guard
             let probe = factory.openTemporary(
                 to: session.transport.network?.targets ?? [],
                 observer: { [weak self, reference = session.reference] probe, event in
                     guard let self, let session = reference.session else { return }
-                    probeChanged(probe, event, for: session, epoch)
+                    probeChanged(probe, event, for: session, lostEpoch)
                 })
-        else { return schedule(for: session, epoch: epoch) }
-        // The session may have reconnected in the meantime.
-        if session.hasLostConnection(epoch) { replaceProbe(with: probe) }
+        else { return schedule(for: session, epoch: lostEpoch) }
+        // The session may reconnect at any time, and `stop()` then ends only a probe that is already stored. Check both
+        // before and after storing this one.
+        if session.hasLostConnection(lostEpoch) { replaceProbe(with: probe) }
         directory.applyMissedUpdate(to: probe, openedWith: servers)
-        if !session.hasLostConnection(epoch) { probe.end(.closed) }
+        if !session.hasLostConnection(lostEpoch) { probe.end(.closed) }
     }
 
-    private func probeChanged(_ probe: Session, _ event: Session.Event, for session: Session, _ epoch: UInt64) {
+    private func probeChanged(_ probe: Session, _ event: Session.Event, for session: Session, _ lostEpoch: UInt64) {
         switch event {
-        case .connected(let connection): verifyProbe(probe, connection, for: session, epoch)
+        case .connected(let probeEpoch): verifyProbe(probe, probeEpoch, for: session, lostEpoch)
         case .suspended:
             // The servers may also have lost transactions that the probe has seen, and would then reject it too. Start
             // a new probe, which has seen none.
             probe.end(.closed)
-            schedule(for: session, epoch: epoch)
+            schedule(for: session, epoch: lostEpoch)
         case .ended(let code) where code != .closed:
-            schedule(for: session, epoch: epoch)
+            schedule(for: session, epoch: lostEpoch)
         case .ended, .shuttingDown: break
         }
     }
 
     /// Sends a request on the probe, because any service can accept a connection. Retries if the server is too busy.
-    private func verifyProbe(_ probe: Session, _ connection: UInt64, for session: Session, _ epoch: UInt64) {
-        guard probe.isConnected(epoch: connection) else { return }
+    private func verifyProbe(_ probe: Session, _ probeEpoch: UInt64, for session: Session, _ lostEpoch: UInt64) {
+        guard probe.isConnected(epoch: probeEpoch) else { return }
         probe.submit(.exists(.root, watch: nil), deadline: .firm(after: probe.timeout)) { [weak self] result in
             guard let self else { return }
-            if result.isResponse { return expireIfStillRejected(session, epoch, with: probe, connection) }
+            if result.isResponse { return expireIfStillRejected(session, lostEpoch, with: probe, probeEpoch) }
             TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self] in
-                self?.verifyProbe(probe, connection, for: session, epoch)
+                self?.verifyProbe(probe, probeEpoch, for: session, lostEpoch)
             }
         }
     }
@@ -89,14 +90,15 @@ final class RejectionProbe: Sendable {
     }
 
     /// Expires `session` if it stays disconnected for the whole delay while the probe stays connected.
-    private func expireIfStillRejected(_ session: Session, _ epoch: UInt64, with probe: Session, _ connection: UInt64) {
+    private func expireIfStillRejected(
+        _ session: Session, _ lostEpoch: UInt64, with probe: Session, _ probeEpoch: UInt64
+    ) {
         let handshakes = session.core.withLock { $0.handshakes }
         TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self] in
-            guard let self, session.hasLostConnection(epoch), probe.isConnected(epoch: connection) else { return }
+            guard let self, session.hasLostConnection(lostEpoch), probe.isConnected(epoch: probeEpoch) else { return }
             // If a server accepted the session in the meantime, however briefly, the rejection is not permanent.
-            guard session.end(.sessionExpired, if: { $0.handshakes == handshakes && $0.epoch == epoch }) else {
-                return expireIfStillRejected(session, epoch, with: probe, connection)
-            }
+            let isExpired = session.end(.sessionExpired) { $0.handshakes == handshakes && $0.epoch == lostEpoch }
+            guard isExpired else { return expireIfStillRejected(session, lostEpoch, with: probe, probeEpoch) }
             session.logger.report(
                 .warning,
                 """

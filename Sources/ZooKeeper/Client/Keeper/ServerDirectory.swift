@@ -59,7 +59,7 @@ final class ServerDirectory: Sendable {
     /// Returns at most a second after the first address is found. Slower names are added when they resolve.
     func update(_ servers: ConnectString) async throws(ZooKeeperError) {
         let operation = "update servers"
-        let number = state.withLock { state in
+        let updateNumber = state.withLock { state in
             state.lastUpdate += 1
             return state.lastUpdate
         }
@@ -74,6 +74,7 @@ final class ServerDirectory: Sendable {
             isFinished.resolve(())
         }
         guard await isFinished.valueUnlessCancelled() != nil else {
+            // Let the resolving thread stop waiting too.
             isFinished.resolve(())
             throw ZooKeeperError(.cancelled, operation: operation)
         }
@@ -82,8 +83,9 @@ final class ServerDirectory: Sendable {
             throw hostNotFound(servers, operation: operation)
         }
         state.withLock { state in
-            guard number > state.appliedUpdate else { return }
-            state.appliedUpdate = number
+            // An update that started later takes precedence, even if it has finished first.
+            guard updateNumber > state.appliedUpdate else { return }
+            state.appliedUpdate = updateNumber
             state.servers = servers
             lookups.keepOnly(servers.servers)
             state.book.replaceServers(with: servers.servers)
@@ -209,7 +211,7 @@ final class ServerDirectory: Sendable {
         let isSearching = session.connectionStatus != .connected || state.withLock { $0.probes[.failover] != nil }
         let urgentInterval = min(max(session.timeout / 24, .milliseconds(250)), .seconds(1))
         let interval = isSearching ? urgentInterval : session.timeout
-        let servers = state.withLock { state -> [ConnectString.Server]? in
+        let serversIfDue = state.withLock { state -> [ConnectString.Server]? in
             let now = Uptime.now
             let isDue = state.lastRefresh.map { now - $0 >= interval } ?? true
             if isDue { state.lastRefresh = now }
@@ -220,8 +222,9 @@ final class ServerDirectory: Sendable {
             }
             return isDue ? state.book.servers : nil
         }
-        guard let servers else { return }
+        guard let servers = serversIfDue else { return }
         if !servers.allSatisfy({ HostResolver.isNumeric($0.host) }) { lookUpServers() }
+        // Read the members again too, in case the previous read has failed.
         if !isSearching { readMembers(in: session) }
     }
 

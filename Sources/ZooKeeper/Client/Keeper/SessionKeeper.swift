@@ -137,7 +137,8 @@ final class SessionKeeper: Sendable {
     }
 
     func close() {
-        guard broadcast.publish(.closed) else { return }
+        let isFirstClose = broadcast.publish(.closed)
+        guard isFirstClose else { return }
         let repair = chroot.cancel()
         for action in status.lifecycle.withLock({ $0.close() }) { perform(action) }
         Task { [factory, finished, sessionFile] in
@@ -200,19 +201,28 @@ final class SessionKeeper: Sendable {
                 metadata: ["zookeeper.timeout.asked": "\(asked)", "zookeeper.timeout.agreed": "\(agreed)"])
         }
         if let note = configuration.note(onLoweredTimeout: agreed) {
-            status.logger.report(agreed * 2 < asked ? .warning : .notice, "\(note)")
+            let isLessThanHalf = agreed * 2 < asked
+            status.logger.report(isLessThanHalf ? .warning : .notice, "\(note)")
         }
     }
 
+    /// Passes an event of the session of `attempt` to the lifecycle, and to the other parts that depend on it.
     private func sessionChanged(_ session: Session, _ event: Session.Event, attempt: Int) {
         if case .shuttingDown = event { return }
+        // Only a disconnected session needs a probe.
         if event != .suspended { rejectionProbe.stop() }
-        if case .ended = event, case let clock = session.silenceClock { earlierSilence.withLock { $0 = clock } }
+        if case .ended = event {
+            // The next session continues this clock.
+            let clock = session.silenceClock
+            earlierSilence.withLock { $0 = clock }
+        }
         // The chroot may have been created after the session's first check. No write succeeds without it.
-        if session.validUntil(confirmed: false) != nil { chroot.recordFound() }
+        let hasWritten = session.validUntil(confirmed: false) != nil
+        if hasWritten { chroot.recordFound() }
         switch event {
         case .connected(let epoch):
-            if epoch == 1 { checkNegotiatedTimeout(session.timeout) }
+            let isFirstConnection = epoch == 1
+            if isFirstConnection { checkNegotiatedTimeout(session.timeout) }
             bodyCancellations.setStopMargin(session.stopMargin)
             post(.connected(session), of: attempt)
             directory.readMembers(in: session)
@@ -249,6 +259,7 @@ final class SessionKeeper: Sendable {
             rejectionProbe.schedule(for: session, epoch: session.epoch)
         case .endOutage(let session): outages.end(session)
         case .delayReconnect(let session):
+            // The connections keep failing without a response, and the transport would retry up to ten times a second.
             guard let transport = session.transport.network else { return }
             transport.suspendConnection()
             let delay = min(session.timeout / 6, .seconds(1))

@@ -109,12 +109,15 @@ struct SessionLifecycle<Handle: Sendable, Waiter: Sendable>: Sendable {
 
     // MARK: Events
 
+    /// Returns the actions for an event. Events of an earlier attempt are ignored, because its session has been
+    /// replaced.
     mutating func handle(_ event: Event, of attempt: Int) -> [Action] {
         if case .closed = phase { return [] }
         guard attempt == self.attempt else { return [] }
         failures.openError = nil
         switch event {
         case .opened(let session):
+            // The session may already be established, because its events can precede this one.
             if case .opening = phase { phase = .open(session) }
             return resumeWaiters()
         case .openFailed(let error, let isTransient):
@@ -133,6 +136,7 @@ struct SessionLifecycle<Handle: Sendable, Waiter: Sendable>: Sendable {
             lostConnections = hadResponse ? 0 : lostConnections + 1
             return [.publish(.suspended)] + limitReconnects(of: session) + [.beginOutage(session)]
         case .expired(let session):
+            // If the connections kept failing without a response, back off as after a rejection.
             let delay = lostConnections >= Self.lostConnectionLimit ? nextRejectionDelay() : .zero
             return [.logExpiry(session), .publish(.expired), .publish(.connecting), reopen(after: delay)]
         case .rejected(let session, let error, let inHandshake):
@@ -156,8 +160,13 @@ struct SessionLifecycle<Handle: Sendable, Waiter: Sendable>: Sendable {
         return [.checkAuthentication(session), .delayReconnect(session)]
     }
 
+    /// Replaces a session that the servers have rejected.
+    ///
+    /// - Parameter inHandshake: Whether TLS or SASL has failed.
     private mutating func reject(_ session: Handle, with error: ZooKeeperError, inHandshake: Bool) -> [Action] {
         var actions: [Action] = []
+        // A rejection that the next session will meet too can fail the waiting calls. Any other one lets them
+        // keep waiting.
         var willRecur = !isEstablished
         // After a failed handshake, a second handle would only renew the session and be rejected too.
         if error.code == .authenticationFailed, !inHandshake {

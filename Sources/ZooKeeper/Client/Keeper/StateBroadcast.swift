@@ -47,6 +47,7 @@ final class StateBroadcast: Sendable {
             return stream
         }
         continuation.onTermination = { [weak self] _ in
+            // Return the subscriber from the closure, so that it is released outside the lock.
             let removed = self?.core.withLock { $0.subscribers.remove(key) }
             _ = removed
         }

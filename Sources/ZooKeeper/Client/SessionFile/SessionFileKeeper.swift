@@ -24,16 +24,18 @@ final class SessionFileKeeper: Sendable {
 
     /// Takes the file's lock as soon as it is free.
     func start(for keeper: SessionKeeper, attempt: Int = 1) {
-        let mustRetry = change { state throws(LockedSessionFile.Failure) in
+        let isLockedByOther = change { state throws(LockedSessionFile.Failure) in
             state.file = try .lock(settings.path, isForClient: true)
             guard let file = state.file else { return true }
+            // Record the current session even if the previous one cannot be read, and throw that failure afterwards.
             let previous = Result { () throws(LockedSessionFile.Failure) in try file.takeSession() }
             if let dead = try? previous.get() { state.closing = Task.detached { await self.close(dead, with: keeper) } }
             if let current = state.current { try file.write(current) }
             _ = try previous.get()
             return false
         }
-        guard mustRetry == true else { return }
+        // The result is `nil` after a failure, which has been logged, and after `stop()`. Neither is retried.
+        guard isLockedByOther == true else { return }
         if attempt == Self.quietAttempts { report("another client holds its lock; give each client its own file") }
         TimerThread.shared.schedule(at: .now + .milliseconds(attempt < Self.quietAttempts ? 50 : 1000)) {
             [weak keeper] in

@@ -6,12 +6,18 @@ extension ZooKeeperClient {
 }
 
 extension SessionKeeper {
+    /// Closes the session of a process that has exited, and returns `false` if it had already ended.
+    ///
     /// Taking a session over renews it, so an attempt that fails makes its locks last longer. This method therefore begins
     /// only once the client's own session shows that its servers and security settings work, and makes few attempts.
     func closeSession(of dead: SessionRecord) async throws(ZooKeeperError) -> Bool {
         let operation = "close session"
-        if dead.closeDelay > .zero, (try? await Task.sleep(for: dead.closeDelay)) == nil {
-            throw ZooKeeperError(.cancelled, operation: operation)
+        if dead.closeDelay > .zero {
+            do {
+                try await Task.sleep(for: dead.closeDelay)
+            } catch {
+                throw ZooKeeperError(.cancelled, operation: operation)
+            }
         }
         // Sessions do not expire while the servers are down.
         let targets = try await workingTargets(operation, until: .now + .seconds(600))
@@ -20,7 +26,9 @@ extension SessionKeeper {
             switch try await factory.tryToClose(
                 dead.identity, at: targets, timeout: dead.timeout, by: .now + .seconds(4))
             {
-            case .sessionExpired: return attempt > 1
+            case .sessionExpired:
+                let wasClosedByEarlierAttempt = attempt > 1
+                return wasClosedByEarlierAttempt
             case .closed: continue
             case let code: throw ZooKeeperError(code, operation: operation)
             }
@@ -34,11 +42,10 @@ extension SessionKeeper {
     {
         while true {
             let session = try await session(operation, until: deadline)
-            guard
-                case .failure(let failure) = await session.perform(
-                    .exists(.root, watch: nil), deadline: .firm(at: deadline)),
-                failure.code != .noNode, failure.code != .notAuthorized
-            else { return session.targetsFromCurrentServer }
+            let result = await session.perform(.exists(.root, watch: nil), deadline: .firm(at: deadline))
+            guard case .failure(let failure) = result else { return session.targetsFromCurrentServer }
+            // A missing or unreadable chroot also shows that the server works.
+            if failure.code == .noNode || failure.code == .notAuthorized { return session.targetsFromCurrentServer }
             let error = failure.error(operation: operation, path: nil)
             guard error.isRetriable, ContinuousClock.now < deadline else { throw error }
             await error.pauseIfBusy()

@@ -125,19 +125,24 @@ package final class BodyCancellations: Sendable {
         _ = TimerThread.leaseDeadlines.schedule(atUptime: due) { self.check(intervalFrom: start, to: due) }
     }
 
+    /// Decides from the progress since `start` how many threads to add, and starts them.
     private func check(intervalFrom start: Uptime, to due: Uptime) {
         state.withLock { state in
+            // This check is obsolete if an earlier one has replaced it.
             guard state.nextCheck == due else { return }
             state.nextCheck = nil
             state.wantedCount = state.pace.threadsToAdd(
                 waitingCount: state.queue.count, interval: .now - start, delay: .now - state.queuedSince)
             if !state.queue.isEmpty { scheduleCheck(after: checkInterval, &state) }
         }
-        // Starting thousands of threads here would delay the deadlines of other sessions.
+        // Starting thousands of threads here would delay the deadlines of other sessions, so the first starts
+        // the others.
         _ = startWantedThread(startsOthers: true)
     }
 
-    /// Returns whether a thread was still wanted, and could be started.
+    /// Starts one thread that runs jobs. Returns whether a thread was still wanted, and could be started.
+    ///
+    /// - Parameter startsOthers: Whether the new thread first starts all other wanted threads.
     private func startWantedThread(startsOthers: Bool) -> Bool {
         let isWanted = state.withLock { state in
             guard state.wantedCount > 0, !state.queue.isEmpty else { return false }
@@ -147,7 +152,8 @@ package final class BodyCancellations: Sendable {
         }
         guard isWanted else { return false }
         let isStarted = DetachedThread.startNow("zk-stop") { [self] in
-            while startsOthers, startWantedThread(startsOthers: false) {}
+            var startsAnother = startsOthers
+            while startsAnother { startsAnother = startWantedThread(startsOthers: false) }
             work()
         }
         if !isStarted { requestSpareThread() }
@@ -160,7 +166,12 @@ package final class BodyCancellations: Sendable {
             // If Dispatch cannot start a worker for a cancelled task, it stalls that task for a second. After a brief
             // shortage, a later cancellation therefore stops the body sooner.
             let isUrgent = state.spareCount > 0 || Uptime.now - state.queuedSince >= state.pace.stopMargin / 2
-            guard isUrgent, !exchange(&state.awaitsSpareThread, with: true) else { return state.pace.threadCount -= 1 }
+            guard isUrgent, !state.awaitsSpareThread else {
+                // The caller has already counted the thread, which is now not replaced.
+                state.pace.threadCount -= 1
+                return
+            }
+            state.awaitsSpareThread = true
             state.spareCount += 1
             SpareThreads.run { [self] in
                 self.state.withLock { $0.awaitsSpareThread = false }

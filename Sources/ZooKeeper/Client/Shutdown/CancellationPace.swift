@@ -21,15 +21,20 @@ struct CancellationPace {
     ///   - interval: The length of the current interval.
     ///   - delay: How long the queue has not been empty.
     func threadsToAdd(waitingCount: Int, interval: Duration, delay: Duration) -> Int {
+        // If no job has finished, all threads may be blocked, so double their number. Without any threads, start one.
         guard threadCount > 0, finished.count > 0 else { return min(waitingCount, max(threadCount, 1)) }
         let jobTime = interval * threadCount / finished.count
-        guard interval * waitingCount > (stopMargin / 4 - delay) * finished.count else {
+        let timeLeft = stopMargin / 4 - delay
+        // At the current pace, the waiting jobs take `interval * waitingCount / finished.count`.
+        let isBehind = interval * waitingCount > timeLeft * finished.count
+        guard isBehind else {
             // One more thread for slow handlers costs little, and leaves more of the margin to the bodies.
             return min(waitingCount, jobTime > Self.threadCost * 5 ? 1 : 0)
         }
         // Many threads help only with handlers that wait. They would delay quick or CPU-bound ones, by competing for the
         // CPUs and for any mutex that the handlers share.
         if jobTime <= Self.threadCost { return threadCount == 1 ? 1 : 0 }
-        return min(waitingCount, finished.cpuTime < interval / 2 ? threadCount : 1)
+        let areHandlersWaiting = finished.cpuTime < interval / 2
+        return min(waitingCount, areHandlersWaiting ? threadCount : 1)
     }
 }

@@ -44,6 +44,7 @@ extension ZooKeeperClient {
             group.cancelAll()
         }
         guard Task.isCancelled, state != .closed else { return }
+        // A cancellation stops the holders. Begin that before returning, but wait for them in another task.
         _ = beginShutdown(.closing)
         Task.detached { await self.stopHoldersAndClose() }
     }
@@ -120,7 +121,8 @@ extension ZooKeeperClient {
         }
         // Leave most of a short session timeout to the body, which can stop only after this call has returned.
         let timer = TimerThread.shared.schedule(at: .now + min(.milliseconds(500), sessionTimeout / 4)) {
-            if bodies.contains(where: { $0.holder != nil }) { mayReturn.resolve(()) }
+            let isBodyStillRunning = bodies.contains { $0.holder != nil }
+            if isBodyStillRunning { mayReturn.resolve(()) }
         }
         await mayReturn.value()
         TimerThread.shared.cancel(timer)
@@ -133,8 +135,10 @@ extension ZooKeeperClient {
             let limit = sessionTimeout
             let timer = TimerThread.shared.schedule(at: .now + limit) {
                 [logger = configuration.logger, holdersAbandoned] in
+                // Record this first, because resolving `stopped` lets the client close the session.
                 if stopped.current == nil { holdersAbandoned.resolve(()) }
-                guard stopped.resolve(()) else { return }
+                let hasTimedOut = stopped.resolve(())
+                guard hasTimedOut else { return }
                 logger.report(
                     .error,
                     "closing the client although a holder has not stopped; another client may now acquire its lock",
@@ -164,13 +168,13 @@ extension ZooKeeperClient {
             if state == .closed { handler() }
             return {}
         }
-        let (observer, link) = session.observe { event in
+        let (observer, status) = session.observe { event in
             switch event {
             case .shuttingDown, .ended: handler()
             case .connected, .suspended: break
             }
         }
-        if case .ended = link { handler() }
+        if case .ended = status { handler() }
         return { session.removeObserver(observer) }
     }
 
