@@ -56,7 +56,7 @@ final class ConnectionAttempt {
     func startHandshake() {
         guard transport.security != nil else { return startSASL() }
         gateTicket = HandshakeGate.shared.takeTicket(for: route)
-        waitAtGate(knownSuccesses: nil)
+        waitAtGate(previousSuccesses: nil)
     }
 
     /// Records that the session is established on this connection.
@@ -73,14 +73,19 @@ final class ConnectionAttempt {
         if let ticket = gateTicket.take() { HandshakeGate.shared.leave(ticket, route, hasSucceeded: hasSucceeded) }
     }
 
-    private func waitAtGate(knownSuccesses: Int?) {
+    /// Polls the gate until it admits this handshake, and then prepares the handshake.
+    ///
+    /// - Parameter previousSuccesses: The gate's count of successful handshakes at the previous poll, if there was one.
+    private func waitAtGate(previousSuccesses: Int?) {
+        // A cancelled attempt has left the gate.
         guard let gateTicket else { return }
         guard let (ahead, successes) = HandshakeGate.shared.waitingPosition(of: gateTicket, route) else {
             return prepare()
         }
-        if successes != (knownSuccesses ?? successes) { onEvent?(.progress(nil)) }
+        // The success of another handshake shows that the server is responding.
+        if let previousSuccesses, successes != previousSuccesses { onEvent?(.progress(nil)) }
         transport.loop.assumeIsolated().scheduleTask(in: TimeAmount(HandshakeGate.pollingInterval(ahead: ahead))) {
-            self.waitAtGate(knownSuccesses: successes)
+            self.waitAtGate(previousSuccesses: successes)
         }
     }
 
@@ -106,13 +111,15 @@ final class ConnectionAttempt {
         case .opened where isDialing:
             isDialing = false
             onEvent?(.dialed)
+        // The connection reports this event a second time when its TLS handshake is complete.
         case .opened: startSASL()
         // A TLS server never sends first.
         case .received where awaitsTLS:
             onEvent?(.failed(.tls("this port does not use TLS: connect to the server's secureClientPort")))
         case .received(let bytes): onEvent?(.received(bytes))
         case .failed(let failure):
-            onEvent?(.failed(awaitsTLS && failure.isClosedByServer ? failure.asUnansweredHandshake : failure))
+            let isClosedBeforeTLS = awaitsTLS && failure.isClosedByServer
+            onEvent?(.failed(isClosedBeforeTLS ? failure.asUnansweredHandshake : failure))
         }
     }
 

@@ -24,9 +24,11 @@ final class ConnectionDriver {
     /// Set once the transport is closing.
     private var onClosed: (() -> Void)?
     /// These are exchanged with the machine's, so that neither is allocated for each packet.
-    private var events: [ProtocolMachine.Event] = []
+    private var spareEvents: [ProtocolMachine.Event] = []
     private var outgoing = OutgoingPackets()
     private var isDelivering = false
+
+    private var isClosing: Bool { onClosed != nil }
 
     init(_ transport: NIOTransport, _ session: Session) {
         self.transport = transport
@@ -53,7 +55,12 @@ final class ConnectionDriver {
             case .handshake(let id):
                 attempt = dials.removeValue(forKey: id)
                 attempt?.startHandshake()
-            case .close(let id): attempt?.id == id ? disconnect() : dials.removeValue(forKey: id)?.cancel()
+            case .close(let id):
+                if attempt?.id == id {
+                    disconnect()
+                } else {
+                    dials.removeValue(forKey: id)?.cancel()
+                }
             case .setUserTimeout(let limit): attempt?.connection?.setUserTimeout(limit)
             case .checkSettings(let target): checkSettings(for: target)
             case .endSession(let code): session.end(code)
@@ -82,7 +89,9 @@ final class ConnectionDriver {
             handshakeStart = .now
             transport.state.withLock { $0.machine.beginHandshake(saslToken: saslToken) }
             flush()
-        case .received(let bytes): if attempt?.id.number == id.number { receive(bytes) }
+        case .received(let bytes):
+            // The machine handles only the current connection, and not those that are still in `dials`.
+            if attempt?.id.number == id.number { receive(bytes) }
         case .saslResponse(let token):
             transport.state.withLock { $0.machine.continueAuthentication(with: token) }
             flush()
@@ -99,8 +108,8 @@ final class ConnectionDriver {
         session.recordHandshake(startedAt: handshakeStart)
         session.connectionChanged(
             .connected(sessionID: sessionID, timeout: timeout, server: connected.id.target.route.address))
-        // This can fail the connection, whose loss must be reported second.
-        if onClosed == nil, attempt === connected { checkLiveness() }
+        // The check comes last because it can fail the connection, whose loss must be reported after its start.
+        if !isClosing, attempt === connected { checkLiveness() }
     }
 
     private func checkLiveness() {
@@ -114,6 +123,8 @@ final class ConnectionDriver {
 
     // MARK: Moving bytes
 
+    /// Writes the machine's outgoing packets. The buffers are swapped instead of copied, so that their memory is
+    /// reused.
     func flush() {
         let hasPackets = transport.state.withLock { state in
             state.isFlushScheduled = false
@@ -123,7 +134,8 @@ final class ConnectionDriver {
             return true
         }
         guard hasPackets else { return }
-        // Writing can fail the connection, and so call this driver again.
+        // Writing can fail the connection, and so call this driver again. Write from a local buffer, so that such a
+        // call can still access `outgoing`.
         var packets = OutgoingPackets()
         swap(&packets, &outgoing)
         attempt?.connection?.send(&packets)
@@ -132,7 +144,7 @@ final class ConnectionDriver {
 
     private func receive(_ bytes: ByteBuffer) {
         var isAuthenticating = false
-        let (failure, hasPackets) = transport.state.withLock { state -> (ConnectionFailure?, Bool) in
+        let (failure, needsFlush) = transport.state.withLock { state -> (ConnectionFailure?, Bool) in
             defer { isAuthenticating = state.machine.phase == .authenticating }
             do throws(ConnectionFailure) {
                 try state.machine.receive(bytes, at: .now)
@@ -142,19 +154,21 @@ final class ConnectionDriver {
             }
         }
         if isAuthenticating, let id = attempt?.id { handle(.progress(.authenticating), of: id) }
-        let receiver = attempt
+        let receivingAttempt = attempt
         deliverEvents()
-        guard attempt === receiver else { return }
-        if let failure { fail(failure) } else if hasPackets { flush() }
+        // An event can end the connection, which leaves nothing to fail or to flush.
+        guard attempt === receivingAttempt else { return }
+        if let failure { fail(failure) } else if needsFlush { flush() }
     }
 
+    /// Delivers the machine's events until it has no more. The arrays are swapped so that their memory is reused.
     private func deliverEvents() {
         // An event can end the connection, whose further events must follow those that are being delivered.
         guard !isDelivering else { return }
         isDelivering = true
         defer { isDelivering = false }
         var batch: [ProtocolMachine.Event] = []
-        swap(&batch, &events)
+        swap(&batch, &spareEvents)
         while true {
             transport.state.withLock { swap(&$0.machine.events, &batch) }
             if batch.isEmpty { break }
@@ -162,7 +176,7 @@ final class ConnectionDriver {
             // A lost connection can produce a very large number of events. Free their storage in that case.
             batch.removeAll(keepingCapacity: batch.count <= 256)
         }
-        swap(&batch, &events)
+        swap(&batch, &spareEvents)
     }
 
     private func deliver(_ event: ProtocolMachine.Event) {

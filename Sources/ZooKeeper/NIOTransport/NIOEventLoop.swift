@@ -18,18 +18,18 @@ enum NIOEventLoop {
             if let running { return running }
             // SwiftNIO aborts the process if it cannot open the loop's three descriptors or start its own thread.
             if let shortage = ZooKeeperError.currentDescriptorShortage(count: 4) { throw shortage }
-            let started = Latch()
-            let loop = Promise<any NIOCore.EventLoop>()
-            let isStarted = DetachedThread.startNow("zk-nio") {
+            let isReady = Latch()
+            let promisedLoop = Promise<any NIOCore.EventLoop>()
+            let hasThread = DetachedThread.startNow("zk-nio") {
                 MultiThreadedEventLoopGroup.withCurrentThreadAsEventLoop {
-                    loop.resolve($0)
-                    started.open()
+                    promisedLoop.resolve($0)
+                    isReady.open()
                 }
             }
-            if isStarted { started.wait() }
-            guard let started = loop.current else { throw .threadShortage }
-            running = started
-            return started
+            if hasThread { isReady.wait() }
+            guard let loop = promisedLoop.current else { throw .threadShortage }
+            running = loop
+            return loop
         }
     }
 }

@@ -58,10 +58,11 @@ package enum NIOQuery {
                     response += bytes.readableBytesView.prefix(limit - response.count)
                     if response.count == limit { finish(.success(response)) }
                 case .failed(let failure):
-                    let hasEnded = failure.isClosedByServer && !failure.isUnansweredHandshake
-                    finish(hasEnded ? .success(response) : .failure(failure))
+                    let isEndOfResponse = failure.isClosedByServer && !failure.isUnansweredHandshake
+                    finish(isEndOfResponse ? .success(response) : .failure(failure))
                 }
             }
+            // Use a second reference, because connecting can fail immediately, and `finish` then clears `connection`.
             let opening = connection
             opening?.connect(to: address, on: loop)
         }

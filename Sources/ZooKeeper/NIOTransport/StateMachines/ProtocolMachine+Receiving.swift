@@ -35,6 +35,7 @@ extension ProtocolMachine {
     private mutating func handle(_ response: ConnectResponse) throws(MalformedPacket) {
         // The client never accepts a read-only connection, so no server would offer one.
         guard !response.isReadOnly else { throw MalformedPacket() }
+        // A server reports an expired session with a timeout of zero. Another ID also means that ours was not resumed.
         if let identity, response.timeout <= .zero || response.identity.id != identity.id {
             phase = .ended
             return events.append(.expired)
@@ -55,12 +56,13 @@ extension ProtocolMachine {
         case ReservedXID.notification:
             let (kind, path) = try body.readWatchEvent(in: chroot)
             watches.fire(kind, at: path) { events.append(.fired($0, kind)) }
-        // These must not advance `lastZxid`. If the connection were lost before the remaining watches are restored, the
-        // next server would not report their earlier changes.
+        // Responses with a reserved xid must not advance `lastZxid`. If the connection were lost before the remaining
+        // watches are restored, the next server would not report their earlier changes.
         case ReservedXID.ping: break
         // Only a new connection can try again, for example after the server has throttled the request.
         case ReservedXID.setWatches: if header.status != 0 { throw MalformedPacket() }
         case ReservedXID.auth: try handleAuthentication(status: header.status)
+        // This confirms the close request, which is the last request of a session.
         case lastXID where phase == .closing:
             phase = .ended
             events.append(.closed)
@@ -89,6 +91,8 @@ extension ProtocolMachine {
         events.append(.completed(pending.removeFirst().id, result))
     }
 
+    /// Handles the response to the oldest credential in flight. That credential has an ID if a caller waits for the
+    /// result, and none if it was accepted earlier and is only presented again on this connection.
     private mutating func handleAuthentication(status: Int32) throws(MalformedPacket) {
         guard !presented.isEmpty else { throw MalformedPacket() }
         let (credential, id) = presented.removeFirst()

@@ -99,22 +99,25 @@ struct ProtocolMachine: Sendable {
     /// Discards everything that belongs to the current connection, and fails its requests.
     mutating func connectionLost() {
         if phase == .connected { events.append(.disconnected) }
-        phase = phase == .closing || phase == .ended ? .ended : .disconnected
+        let isFinal = phase == .closing || phase == .ended
+        phase = isFinal ? .ended : .disconnected
         frames = FrameDecoder()
         outgoing = OutgoingPackets()
         for request in pending {
             events.append(.completed(request.id, .failure(.lostInFlight)))
         }
         pending = CircularBuffer()
+        // A credential without an ID is a copy from `accepted`, which the next connection adds again.
         presented.removeAll { $0.id == nil }
         for (request, id) in sendOrder.removeAll() {
-            // The session submits a credential only once.
+            // The session submits a credential only once, so keep it for the next connection instead of failing it.
             if case .authenticate(let credential) = request {
                 presented.append((credential, id))
             } else {
                 events.append(.completed(id, .failure(.lostBeforeSending)))
             }
         }
+        // The next connection starts with these credentials, and later requests must wait for their responses.
         if !presented.isEmpty { sendOrder.recordCredentialInFlight() }
     }
 
@@ -125,6 +128,7 @@ struct ProtocolMachine: Sendable {
         guard now - lastReceive < silenceLimit else { return .serverIsSilent }
         if now - lastSend >= pingInterval {
             if phase == .connected { outgoing.append { $0.writePacket(xid: ReservedXID.ping, .ping) } }
+            // Advance this even without a ping, or the next check would be due immediately.
             lastSend = now
         }
         return .checkAgain(after: min(lastReceive + silenceLimit, lastSend + pingInterval) - now)

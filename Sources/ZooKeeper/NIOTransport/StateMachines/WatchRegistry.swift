@@ -29,7 +29,9 @@ struct WatchRegistry: Sendable {
         func add(to entries: inout [(key: UInt64, kind: Kind)]) {
             guard !entries.contains(where: { $0 == (watch.id.key, kind) }) else { return }
             entries.removeAll { $0.key == watch.id.key }
-            entries.insert((watch.id.key, kind), at: entries.firstIndex { $0.kind > kind } ?? entries.endIndex)
+            // The entries stay sorted by kind, because an event notifies them in that order.
+            let position = entries.firstIndex { $0.kind > kind } ?? entries.endIndex
+            entries.insert((watch.id.key, kind), at: position)
         }
         add(to: &watches[watch.path, default: []])
     }
@@ -61,7 +63,8 @@ struct WatchRegistry: Sendable {
         var batch: Batch = Batch()
         var size: Int = 0
         for (path, entries) in watches {
-            let length = 4 + prefixLength + path.string.utf8.count
+            let lengthFieldSize = 4
+            let length = lengthFieldSize + prefixLength + path.string.utf8.count
             var previous: Kind?
             // The entries are sorted by kind, and each kind is listed once.
             for (_, kind) in entries where kind != previous {

@@ -41,6 +41,7 @@ struct NIOTLSConnector: Sendable {
             // BoringSSL enables these only by name. ZooKeeper offers them by default, so a server may allow no others.
             configuration.cipherSuites += ":ECDHE-ECDSA-AES128-SHA256:ECDHE-RSA-AES128-SHA256"
             trust = try source.makeTrust(openSSL)
+            // Unless the operating system verifies the chain, `trust` has the authorities, so swift-nio-ssl needs none.
             if source.authorities != nil || source.system != nil { configuration.trustRoots = .certificates([]) }
             if let file = source.certificate, let key = source.key {
                 clientCertificate = try configuration.present(
@@ -122,6 +123,7 @@ struct NIOTLSConnector: Sendable {
         let context = try Self.contexts.withLock { contexts throws(ConnectionFailure) in
             let known = contexts.first { $0.source == source }?.context
             let context = if let known { known } else { try Context(source, openSSL: openSSL) }
+            // Keep one context for each of the most recently used settings, with the latest at the end.
             contexts = contexts.filter { $0.source.settings != source.settings }.suffix(Self.maximumContexts - 1)
             contexts.append((source, context))
             return context

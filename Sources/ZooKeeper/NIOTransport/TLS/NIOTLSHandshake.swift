@@ -82,15 +82,15 @@ final class NIOTLSHandshake {
 
     func explain(_ error: any Error) -> ConnectionFailure {
         if case .failure(let rejection as ConnectionFailure) = verdict {
+            // A file in the system's directories may have changed, so let the next connection load them again.
             NIOTLSConnector.discard(client.context)
             return rejection
         }
         var reason = Self.reason(for: error)
-        if error is ChannelError || error is NIOSSLCloseTimedOutError || error as? NIOSSLError == .uncleanShutdown
+        let isClosed =
+            error is ChannelError || error is NIOSSLCloseTimedOutError || error as? NIOSSLError == .uncleanShutdown
             || reason.contains("eof during")
-        {
-            return .closed
-        }
+        if isClosed { return .closed }
         if reason == "key usage bit incorrect" {
             return .invalidServerCertificate("its key usage lacks digitalSignature")
         }
@@ -101,7 +101,9 @@ final class NIOTLSHandshake {
                 subject: $0.subject.text, allowsClientAuthentication: $0.allows(.clientAuth) || $0.allows(.any),
                 isExpired: $0.notValidAfter < Date())
         }
-        if reason.contains("handshake failure") || reason == "decode error" || reason == "unsupported algorithm" {
+        let mayLackCommonAlgorithm =
+            reason.contains("handshake failure") || reason == "decode error" || reason == "unsupported algorithm"
+        if mayLackCommonAlgorithm {
             reason +=
                 "; the SwiftNIO transport lacks cipher suites such as those with DHE or CBC_SHA384, so allow one with "
                 + "ECDHE and GCM; for the server's key, \(ConnectionFailure.supportedKeys)"

@@ -24,35 +24,52 @@ extension TLSConfiguration {
         var chain = try decode(file) { file throws(ConnectionFailure) in try file.certificates(password: password) }
         privateKey = .privateKey(
             try decode(keyFile) { file throws(ConnectionFailure) in try file.privateKey(password: password) })
-        // The certificates of a store have no order.
+        // The certificates of a store have no order, so move the client's own one to the front.
         if chain.count > 1, PKCS12Store.structure(of: file) != nil, let index = chain.firstIndex(where: matchesKey) {
-            chain.insert(chain.remove(at: index), at: 0)
+            let match = chain.remove(at: index)
+            chain.insert(match, at: 0)
         }
-        var own: Certificate?
+        let own = try Self.decodeUnlessWeak(chain.first, in: file)
+        // Without a chain in the file, look for the issuers among the authorities, as OpenSSL does.
+        if chain.count == 1, let own { Self.appendIssuers(of: own, from: authorities(), to: &chain) }
+        guard setChain(chain) else { throw file.failure("a certificate in it is damaged or incomplete") }
+        return own
+    }
+
+    /// Throws if the client's certificate has a weak key or signature. Returns `nil` if it cannot be decoded for
+    /// another reason, because BoringSSL may still be able to present it.
+    private static func decodeUnlessWeak(_ encoded: EncodedCertificate?, in file: CertificateFile)
+        throws(ConnectionFailure) -> Certificate?
+    {
+        let certificate: Certificate?
         do {
-            own = try chain.first?.decoded()
+            certificate = try encoded?.decoded()
         } catch {
-            if error.explanation == ConnectionFailure.weakRSAKey.explanation {
-                throw file.failure(
-                    "its key is too weak; reissue it with an EC key, or an RSA key of at least 2048 bits")
-            }
+            guard error.explanation == ConnectionFailure.weakRSAKey.explanation else { return nil }
+            throw file.failure("its key is too weak; reissue it with an EC key, or an RSA key of at least 2048 bits")
         }
-        if let own, own.hasWeakSignature, !own.isSelfIssued {
+        if let certificate, certificate.hasWeakSignature, !certificate.isSelfIssued {
             throw file.failure("it is signed with a weak hash such as SHA-1; reissue it with SHA-256")
         }
-        // Without a chain in the file, look for the issuers among the authorities, as OpenSSL does.
-        var last = chain.count == 1 ? own : nil
-        let store = last == nil ? nil : authorities()
-        while let issued = last, !issued.isSelfIssued, chain.count < 16 {
-            let issuer = store?[issued.issuer].first {
-                (try? $0.decoded()).map { issued.identifies(issuer: $0) && $0.validityFailure == nil } == true
+        return certificate
+    }
+
+    /// Appends the currently valid issuers of `own` up to a root, as far as `store` has them.
+    private static func appendIssuers(
+        of own: Certificate, from store: TrustStore?, to chain: inout [EncodedCertificate]
+    ) {
+        // Authorities that have signed each other would otherwise make the chain endless.
+        let maximumLength = 16
+        var last: Certificate? = own
+        while let issued = last, !issued.isSelfIssued, chain.count < maximumLength {
+            let issuer = store?[issued.issuer].first { entry in
+                guard let candidate = try? entry.decoded() else { return false }
+                return issued.identifies(issuer: candidate) && candidate.validityFailure == nil
             }
             guard let issuer else { break }
             chain.append(issuer)
             last = try? issuer.decoded()
         }
-        guard setChain(chain) else { throw file.failure("a certificate in it is damaged or incomplete") }
-        return own
     }
 
     private mutating func setChain(_ chain: [EncodedCertificate]) -> Bool {

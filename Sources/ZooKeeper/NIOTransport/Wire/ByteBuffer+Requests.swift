@@ -8,6 +8,7 @@ extension ByteBuffer {
         writeFrame { packet in
             let protocolVersion: Int32 = 0
             let acceptsReadOnlyServer: UInt8 = 0
+            // The ID 0 and a password of 16 zeros request a new session.
             packet.writeMultipleIntegers(
                 protocolVersion, lastZxid, Int32(clamping: timeout.milliseconds), identity?.id ?? 0)
             packet.writeField(identity?.password ?? [UInt8](repeating: 0, count: 16))
@@ -104,7 +105,10 @@ extension ByteBuffer {
         }
     }
 
-    private mutating func writeVersion(_ version: Int32?) { writeInteger(version ?? -1) }
+    private mutating func writeVersion(_ version: Int32?) {
+        let anyVersion: Int32 = -1
+        writeInteger(version ?? anyVersion)
+    }
 
     private mutating func writeField(_ text: String) {
         writeInteger(Int32(text.utf8.count))

@@ -94,6 +94,7 @@ extension ByteBuffer {
             guard type == operations[index].opcode.rawValue else { throw MalformedPacket() }
             switch operations[index] {
             case .create(let path, _, .persistent, _), .create(let path, _, .ephemeral, _):
+                // Without a sequence number, the path is the requested one, so skip it instead of decoding it.
                 moveReaderIndex(forwardBy: try readCount(elementSize: 1))
                 results.append(.created(path))
             case .create: results.append(.created(try readPath(in: chroot)))

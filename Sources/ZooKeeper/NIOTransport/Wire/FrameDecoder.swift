@@ -19,7 +19,7 @@ struct FrameDecoder {
 
     private var buffer = ByteBuffer()
     /// The number of bytes that remain of an oversized response.
-    private var discarding = 0
+    private var bytesToDiscard = 0
 
     /// The number of bytes that are stored.
     var count: Int { buffer.readableBytes }
@@ -40,10 +40,11 @@ struct FrameDecoder {
     ///
     /// - Parameter lengths: The lengths that a packet can have at this point of the protocol.
     mutating func next(lengths: ClosedRange<Int>) throws(MalformedPacket) -> Frame? {
-        if discarding > 0 {
-            let count = min(discarding, buffer.readableBytes)
+        // Skip the rest of an oversized response as it arrives.
+        if bytesToDiscard > 0 {
+            let count = min(bytesToDiscard, buffer.readableBytes)
             buffer.moveReaderIndex(forwardBy: count)
-            discarding -= count
+            bytesToDiscard -= count
         }
         guard let length = buffer.peekInteger(as: Int32.self).map(Int.init) else {
             // Release the memory, which may be large or belong to the channel.
@@ -51,11 +52,15 @@ struct FrameDecoder {
             return nil
         }
         guard lengths.contains(length) else { throw MalformedPacket() }
+        // Of an oversized response, keep only the header, which identifies the request that must fail.
         let keptLength = length > Self.maximumLength ? ResponseHeader.length : length
-        guard let packet = buffer.getSlice(at: buffer.readerIndex + 4, length: keptLength) else { return nil }
-        buffer.moveReaderIndex(forwardBy: 4 + keptLength)
-        discarding = length - keptLength
-        return discarding > 0 ? .oversized(header: packet, length: length) : .packet(packet)
+        let lengthFieldSize = 4
+        guard let packet = buffer.getSlice(at: buffer.readerIndex + lengthFieldSize, length: keptLength) else {
+            return nil
+        }
+        buffer.moveReaderIndex(forwardBy: lengthFieldSize + keptLength)
+        bytesToDiscard = length - keptLength
+        return bytesToDiscard > 0 ? .oversized(header: packet, length: length) : .packet(packet)
     }
 }
 #endif

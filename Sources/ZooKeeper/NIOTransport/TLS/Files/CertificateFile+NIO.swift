@@ -13,17 +13,20 @@ extension CertificateFile {
     /// Returns the certificates in the order of the file.
     func certificates(password: String) throws(ConnectionFailure) -> [EncodedCertificate] {
         try rejectJavaKeyStore()
-        let encodings = try PKCS12Store(self, password: password)?.certificates ?? pemBlocks(labelled: "CERTIFICATE")
+        let labelled = try PKCS12Store(self, password: password)?.certificates ?? pemBlocks(labelled: "CERTIFICATE")
+        let isPlainDER = labelled.isEmpty
+        let encodings = isPlainDER ? ASN1Node.all(in: bytes).map({ Array($0.encodedBytes) }) : labelled
         var certificates: [EncodedCertificate] = []
-        for encoding in encodings.isEmpty ? ASN1Node.all(in: bytes).map({ Array($0.encodedBytes) }) : encodings {
+        for encoding in encodings {
             if let certificate = EncodedCertificate(encoding) {
                 certificates.append(certificate)
-            } else if !encodings.isEmpty,
-                encoding.isEmpty || (try? NIOSSLCertificate(bytes: encoding, format: .der)) == nil
-            {
-                // BoringSSL cannot decode it either. A certificate that it can decode is only not strict DER, and is skipped.
-                throw failure("a certificate in it is damaged or incomplete")
+                continue
             }
+            // A DER file has no labels, so this structure may be something other than a certificate.
+            if isPlainDER { continue }
+            // A certificate that BoringSSL can decode is only not strict DER, and is skipped.
+            let isDamaged = encoding.isEmpty || (try? NIOSSLCertificate(bytes: encoding, format: .der)) == nil
+            if isDamaged { throw failure("a certificate in it is damaged or incomplete") }
         }
         if certificates.isEmpty { throw failure("it contains no certificate in PEM, DER or PKCS #12 format") }
         return certificates
@@ -32,12 +35,14 @@ extension CertificateFile {
     func privateKey(password: String) throws(ConnectionFailure) -> NIOSSLPrivateKey {
         try rejectJavaKeyStore()
         if let store = try PKCS12Store(self, password: password) { return try store.privateKey() }
-        guard bytes.contains("-----BEGIN ".utf8) else {
+        let isPEM = bytes.contains("-----BEGIN ".utf8)
+        guard isPEM else {
             if bytes.isEmpty || EncodedCertificate(bytes) != nil { throw missingKey }
             return try privateKey(der: bytes, password: password)
         }
         guard let block = pemBlocks(labelled: "PRIVATE KEY").first else { throw missingKey }
-        if bytes.contains("DEK-Info:".utf8) { return try legacyKey(pem: Array(text), password: password) }
+        let hasLegacyEncryption = bytes.contains("DEK-Info:".utf8)
+        if hasLegacyEncryption { return try legacyKey(pem: Array(text), password: password) }
         return try privateKey(der: block, password: password)
     }
 
@@ -46,12 +51,14 @@ extension CertificateFile {
     /// Decodes a plain key, or an encrypted one in the format PKCS #8.
     func privateKey(der: [UInt8], password: String) throws(ConnectionFailure) -> NIOSSLPrivateKey {
         var plain = der
+        // An encrypted key consists of an algorithm and the ciphertext, whereas a plain one starts with a version.
         if let node = ASN1Node.all(in: der).first, let algorithm = node[0], algorithm.kind != nil {
             guard let cipher = PasswordCipher(algorithm) else {
                 let document = PEMDocument(type: "ENCRYPTED PRIVATE KEY", derBytes: der)
                 return try legacyKey(pem: Array(document.pemString.utf8), password: password)
             }
-            guard let key = cipher.decrypt(node[1]?.bytes ?? [], password: password) else {
+            let ciphertext = node[1]?.bytes ?? []
+            guard let key = cipher.decrypt(ciphertext, password: password) else {
                 throw failure("its key is encrypted, and needs the correct password")
             }
             plain = Array(key.encodedBytes)
@@ -86,14 +93,20 @@ extension CertificateFile {
     /// swift-asn1 would reject files that OpenSSL reads, such as those with longer lines.
     private func pemBlocks(labelled label: String) -> [[UInt8]] {
         var blocks: [[UInt8]] = []
+        // This is `nil` outside a block with the label.
         var body: [UInt8]? = nil
         for var line in bytes.split(separator: UInt8(ascii: "\n")) {
-            if line.starts(with: Self.byteOrderMark) { line.removeFirst(3) }
+            if line.starts(with: Self.byteOrderMark) { line.removeFirst(Self.byteOrderMark.count) }
             if line.starts(with: "-----BEGIN ".utf8), line.contains("\(label)-----".utf8) {
+                // The block stays empty unless it ends properly.
                 blocks.append([])
                 body = []
-            } else if line.starts(with: "-----END ".utf8), let encoded = body.take(), !line.contains("BEGIN".utf8) {
-                blocks[blocks.count - 1] = Array(Data(base64Encoded: Data(encoded.filter { $0 > 0x20 })) ?? Data())
+            } else if line.starts(with: "-----END ".utf8) {
+                let encoded = body.take()
+                let runsIntoNextBlock = line.contains("BEGIN".utf8)
+                guard let encoded, !runsIntoNextBlock else { continue }
+                let withoutWhiteSpace = encoded.filter { $0 > UInt8(ascii: " ") }
+                blocks[blocks.count - 1] = Array(Data(base64Encoded: Data(withoutWhiteSpace)) ?? Data())
             } else {
                 body? += line
             }

@@ -10,25 +10,33 @@ struct EncodedCertificate: Sendable {
     /// Whether OpenSSL's trust settings, which can follow a certificate in a file, allow or deny its use for servers.
     private(set) var isTrustedForServers: Bool?
 
+    /// - Parameter bytes: A certificate in DER, which OpenSSL's trust settings may follow.
     init?(_ bytes: [UInt8]) {
-        guard let parts = try? DER.parse(.der(fields: [bytes])), let node = parts[0], node.children.count == 3,
-            let subject = Self.fields(of: node).dropFirst(4).first.flatMap({
-                try? X509.DistinguishedName(derEncoded: $0)
-            })
+        // The parser accepts only one structure, so wrap both in a sequence.
+        guard let parts = try? DER.parse(.der(fields: [bytes])), let node = parts[0] else { return nil }
+        // A certificate consists of the signed fields, the signature algorithm and the signature.
+        guard node.children.count == 3, let subjectField = Self.field(.subject, of: node),
+            let subject = try? X509.DistinguishedName(derEncoded: subjectField)
         else { return nil }
         self.node = node
         self.subject = subject
-        for list in parts[1]?.children ?? [] {
+        let trustSettings = parts[1]
+        for list in trustSettings?.children ?? [] {
             let usages = list.children.compactMap { try? ExtendedKeyUsage.Usage(oid: .init(derEncoded: $0)) }
             let listsServers = usages.contains(.serverAuth) || usages.contains(.any)
-            if list.identifier == .sequence { isTrustedForServers = listsServers }
-            if list.identifier.tagNumber == 0, listsServers { isTrustedForServers = false }
+            let isTrustList = list.identifier == .sequence
+            let isRejectionList = list.identifier.tagNumber == 0
+            if isTrustList { isTrustedForServers = listsServers }
+            if isRejectionList, listsServers { isTrustedForServers = false }
         }
     }
 
-    /// Returns the signed fields that follow the optional version; see RFC 5280, section 4.1.
-    private static func fields(of node: ASN1Node) -> ArraySlice<ASN1Node> {
-        node[0]?.children.drop { $0.identifier.tagClass == .contextSpecific } ?? []
+    /// The signed fields that follow the optional version, in their order; see RFC 5280, section 4.1.
+    private enum SignedField: Int { case serialNumber, signatureAlgorithm, issuer, validity, subject, publicKey }
+
+    private static func field(_ field: SignedField, of node: ASN1Node) -> ASN1Node? {
+        let fieldsAfterVersion = node[0]?.children.drop { $0.identifier.tagClass == .contextSpecific }
+        return fieldsAfterVersion?.dropFirst(field.rawValue).first
     }
 
     var bytes: [UInt8] { Array(node.encodedBytes) }
@@ -37,15 +45,17 @@ struct EncodedCertificate: Sendable {
     /// signature does not matter. Such a signature is labelled as RSA with SHA-256, so check ``declaredAlgorithm`` before
     /// you verify it. ECDSA keeps its label, without the NULL parameter that Java 8 and 11 add.
     func decoded() throws(ConnectionFailure) -> Certificate {
-        guard node[1]?.encodedBytes == Self.fields(of: node).dropFirst().first?.encodedBytes else {
+        let algorithmIndex = 1
+        let algorithm = node[algorithmIndex]
+        guard algorithm?.encodedBytes == Self.field(.signatureAlgorithm, of: node)?.encodedBytes else {
             throw .invalidServerCertificate("'\(subject.text)' specifies two different signature algorithms")
         }
         if let certificate = try? Certificate(derEncoded: node) { return certificate }
         do {
-            let ecdsa: [ASN1ObjectIdentifier] = (2...4).map { [1, 2, 840, 10045, 4, 3, $0] }
-            let label = ecdsa.first { $0 == node[1]?.kind } ?? .AlgorithmIdentifier.sha256WithRSAEncryption
+            let ecdsaWithSHA2: [ASN1ObjectIdentifier] = (2...4).map { [1, 2, 840, 10045, 4, 3, $0] }
+            let label = ecdsaWithSHA2.first { $0 == algorithm?.kind } ?? .AlgorithmIdentifier.sha256WithRSAEncryption
             var fields = node.children.map { Array($0.encodedBytes) }
-            fields[1] = try .der(fields: [.der(label)])
+            fields[algorithmIndex] = try .der(fields: [.der(label)])
             return try Certificate(derEncoded: .der(fields: fields))
         } catch CryptoKitError.incorrectParameterSize where hasRSAKey {
             throw .weakRSAKey
@@ -59,7 +69,7 @@ struct EncodedCertificate: Sendable {
     }
 
     private var hasRSAKey: Bool {
-        Self.fields(of: node).dropFirst(5).first?[0]?.kind == .AlgorithmIdentifier.rsaEncryption
+        Self.field(.publicKey, of: node)?[0]?.kind == .AlgorithmIdentifier.rsaEncryption
     }
 }
 

@@ -24,6 +24,8 @@ extension PKCS12Store {
         }
     }
 
+    /// Encodes a store that has `part` and a temporary key with its certificate, without which swift-nio-ssl would
+    /// abort. See RFC 7292, section 4.
     private func completeStore(around part: ASN1Node) throws -> [UInt8] {
         func string(_ bytes: [UInt8]) throws -> [UInt8] { try .der(ASN1OctetString(contentBytes: bytes[...])) }
         func container(_ kind: ASN1ObjectIdentifier, _ content: [UInt8]) throws -> [UInt8] {
@@ -41,9 +43,14 @@ extension PKCS12Store {
         let contents: [UInt8] = try .der(fields: [
             container(Kind.data, string(.der(fields: bags))), Array(part.encodedBytes),
         ])
-        let mac = Self.mac(of: contents, SHA256.self, password: password, salt: [0], iterations: 1)
+        // The store never leaves this process, so its MAC needs no strength.
+        let salt: [UInt8] = [0]
+        let mac = Self.mac(of: contents, SHA256.self, password: password, salt: salt, iterations: 1)
         let digest: [UInt8] = try .der(fields: [.der(fields: [.der(Kind.sha256)]), string(mac)])
-        return try .der(fields: [.der(3), container(Kind.data, string(contents)), .der(fields: [digest, string([0])])])
+        let version = 3
+        return try .der(fields: [
+            .der(version), container(Kind.data, string(contents)), .der(fields: [digest, string(salt)]),
+        ])
     }
 }
 #endif

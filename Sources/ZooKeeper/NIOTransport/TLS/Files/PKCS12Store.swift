@@ -32,34 +32,51 @@ struct PKCS12Store {
     init?(_ file: CertificateFile, password: String) throws(ConnectionFailure) {
         guard let store = Self.structure(of: file) else { return nil }
         self.file = file
+        // A store consists of its version, a container with its contents, and an optional MAC.
         let contents = store[1, 1]?.bytes ?? []
-        let locked = file.failure(
-            "it is a PKCS #12 store, which needs the correct password and, if it is encrypted, a MAC")
-        if let mac = store[2] {
-            let iterations = mac[2]?.integer ?? 1
-            guard let hash = Self.hash(mac[0, 0]?.kind), PasswordCipher.iterationRange ~= iterations else {
-                throw file.failure(
-                    "the SwiftNIO transport does not support its MAC; export it again with -macalg sha256")
-            }
-            let match = [password, "", nil].first {
-                Self.mac(of: contents, hash, password: $0, salt: mac[1]?.bytes ?? [], iterations: iterations)
-                    == mac[0, 1]?.bytes
-            }
-            guard let match else { throw locked }
-            self.password = match
+        if let macData = store[2] { try choosePassword(password, matching: macData, of: contents) }
+        for part in (try? BER.parse(contents))?.children ?? [] { try add(part: part) }
+    }
+
+    private var wrongPassword: ConnectionFailure {
+        file.failure("it is a PKCS #12 store, which needs the correct password and, if it is encrypted, a MAC")
+    }
+
+    /// Sets ``password`` to the one that produces the store's MAC; see `MacData` in RFC 7292, section 4.
+    private mutating func choosePassword(_ configured: String, matching macData: ASN1Node, of contents: [UInt8])
+        throws(ConnectionFailure)
+    {
+        let algorithm = macData[0, 0]
+        let digest = macData[0, 1]?.bytes
+        let salt = macData[1]?.bytes ?? []
+        let iterations = macData[2]?.integer ?? 1
+        guard let hash = Self.hash(algorithm?.kind), PasswordCipher.iterationRange ~= iterations else {
+            throw file.failure("the SwiftNIO transport does not support its MAC; export it again with -macalg sha256")
         }
-        for part in (try? BER.parse(contents))?.children ?? [] {
-            if part.kind == Kind.data {
-                add(try? BER.parse(part[1]?.bytes ?? []))
-            } else if let cipher = part[1, 0, 1, 1].flatMap(PasswordCipher.init) {
-                guard let bags = cipher.decrypt(part[1, 0, 1, 2]?.bytes ?? [], password: self.password ?? "") else {
-                    throw locked
-                }
-                add(bags)
-            } else {
-                certificates += try legacyCertificates(in: part)
-            }
+        // The store may have no password, which tools encode either as an empty string or as `nil`.
+        let match = [configured, "", nil].first {
+            Self.mac(of: contents, hash, password: $0, salt: salt, iterations: iterations) == digest
         }
+        guard let match else { throw wrongPassword }
+        password = match
+    }
+
+    /// Adds the certificates and keys in one part of the store, which is either plain or encrypted.
+    private mutating func add(part: ASN1Node) throws(ConnectionFailure) {
+        if part.kind == Kind.data {
+            let plaintext = part[1]?.bytes ?? []
+            return add(try? BER.parse(plaintext))
+        }
+        // See `EncryptedContentInfo` in RFC 2315, section 10.1.
+        let encryptedContent = part[1, 0, 1]
+        let algorithm = encryptedContent?[1]
+        guard let cipher = algorithm.flatMap(PasswordCipher.init) else {
+            certificates += try legacyCertificates(in: part)
+            return
+        }
+        let ciphertext = encryptedContent?[2]?.bytes ?? []
+        guard let bags = cipher.decrypt(ciphertext, password: password ?? "") else { throw wrongPassword }
+        add(bags)
     }
 
     private mutating func add(_ bags: ASN1Node?) {
@@ -71,15 +88,22 @@ struct PKCS12Store {
 
     /// Returns the first key, as OpenSSL does.
     func privateKey() throws(ConnectionFailure) -> NIOSSLPrivateKey {
+        // A bag consists of its kind, and its value within a tag.
         guard let key = keyBags.first?[1, 0] else { throw file.missingKey }
-        if password?.allSatisfy(\.isASCII) != true, let cipher = key[0], cipher.kind != nil,
-            PasswordCipher(cipher) == nil
-        {
+        // Only swift-nio-ssl has the older ciphers, and it cannot use a password that is absent or not ASCII.
+        let hasASCIIPassword = password?.allSatisfy(\.isASCII) == true
+        if !hasASCIIPassword, Self.hasLegacyEncryption(key) {
             throw file.failure(
                 "without OpenSSL, the SwiftNIO transport needs an ASCII password for this older PKCS #12 store; export "
                     + "it again with AES")
         }
         return try file.privateKey(der: Array(key.encodedBytes), password: password ?? "")
+    }
+
+    private static func hasLegacyEncryption(_ key: ASN1Node) -> Bool {
+        // An encrypted key starts with its algorithm, whereas a plain one starts with a version.
+        guard let algorithm = key[0], algorithm.kind != nil else { return false }
+        return PasswordCipher(algorithm) == nil
     }
 
     private static func hash(_ kind: ASN1ObjectIdentifier?) -> (any HashFunction.Type)? {
@@ -92,17 +116,20 @@ struct PKCS12Store {
         }
     }
 
-    /// Computes a store's MAC, with the key that appendix B of the RFC derives from the password.
+    /// Computes a store's MAC, with the key that appendix B of RFC 7292 derives from the password.
     static func mac<Hash: HashFunction>(
         of contents: [UInt8], _: Hash.Type, password: String?, salt: [UInt8], iterations: Int
     ) -> [UInt8] {
+        /// Repeats `bytes` up to the next multiple of the hash's block size.
         func fillingBlocks(_ bytes: [UInt8]) -> [UInt8] {
             let size = Hash.blockByteCount
             return (0..<(bytes.count + size - 1) / size * size).map { bytes[$0 % bytes.count] }
         }
+        // A password is big-endian UTF-16 with a terminating zero. An absent one lacks even that zero.
         let characters: [UInt16] = password.map { Array($0.utf16) + [0] } ?? []
-        let purpose: [UInt8] = [3]
-        var key = [purpose, salt, characters.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }].flatMap(fillingBlocks)
+        let passwordBytes: [UInt8] = characters.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
+        let macKeyPurpose: [UInt8] = [3]
+        var key = [macKeyPurpose, salt, passwordBytes].flatMap(fillingBlocks)
         for _ in 0..<iterations { key = Hash.hash(data: key).withUnsafeBytes(Array.init) }
         return Array(HMAC<Hash>.authenticationCode(for: contents, using: SymmetricKey(data: key)))
     }

@@ -9,6 +9,8 @@ import _CryptoExtras
 struct PasswordCipher {
     /// This takes a few seconds, and is far more than any tool's default.
     static let iterationRange = 1...10_000_000
+    private static let scryptParallelismRange = 1...64
+    private static let scryptMemoryLimit = 32 << 20
 
     private static let keyLengths: [ASN1ObjectIdentifier?: Int] = [
         "2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 24, "2.16.840.1.101.3.4.1.42": 32,
@@ -21,28 +23,32 @@ struct PasswordCipher {
     private let deriveKey: (_ password: [UInt8]) throws -> SymmetricKey
     private let initializationVector: [UInt8]
 
-    /// Returns `nil` for any other algorithm.
+    /// Returns `nil` unless `algorithm` is PBES2 with AES, and with PBKDF2 or scrypt within the supported limits.
     init?(_ algorithm: ASN1Node) {
         let pbes2: ASN1ObjectIdentifier = "1.2.840.113549.1.5.13"
         let pbkdf2: ASN1ObjectIdentifier = "1.2.840.113549.1.5.12"
         let scrypt: ASN1ObjectIdentifier = "1.3.6.1.4.1.11591.4.11"
-        guard algorithm.kind == pbes2, let length = Self.keyLengths[algorithm[1, 1]?.kind],
-            let function = algorithm[1, 0],
-            let salt = function[1, 0]?.bytes, let rounds = function[1, 1]?.integer, Self.iterationRange ~= rounds
+        // See `PBES2-params` in RFC 8018, appendix A.4.
+        guard algorithm.kind == pbes2, let derivation = algorithm[1, 0], let encryption = algorithm[1, 1],
+            let length = Self.keyLengths[encryption.kind]
         else { return nil }
-        initializationVector = algorithm[1, 1, 1]?.bytes ?? []
-        if function.kind == pbkdf2, let hash = Self.hashes[function[1]?.children.last?.kind] {
+        // The parameters of both derivations start with the salt and the number of rounds.
+        guard let parameters = derivation[1], let salt = parameters[0]?.bytes, let rounds = parameters[1]?.integer,
+            Self.iterationRange ~= rounds
+        else { return nil }
+        initializationVector = encryption[1]?.bytes ?? []
+        if derivation.kind == pbkdf2, let hash = Self.hashes[parameters.children.last?.kind] {
             deriveKey = {
                 try KDF.Insecure.PBKDF2.deriveKey(
                     from: $0, salt: salt, using: hash, outputByteCount: length, unsafeUncheckedRounds: rounds)
             }
-        } else if function.kind == scrypt, let blockSize = function[1, 2]?.integer, blockSize > 0,
-            let parallelism = function[1, 3]?.integer, 1...64 ~= parallelism
+        } else if derivation.kind == scrypt, let blockSize = parameters[2]?.integer, blockSize > 0,
+            let parallelism = parameters[3]?.integer, Self.scryptParallelismRange ~= parallelism
         {
             deriveKey = {
                 try KDF.Scrypt.deriveKey(
                     from: $0, salt: salt, outputByteCount: length, rounds: rounds, blockSize: blockSize,
-                    parallelism: parallelism, maxMemory: 32 << 20)
+                    parallelism: parallelism, maxMemory: Self.scryptMemoryLimit)
             }
         } else {
             return nil

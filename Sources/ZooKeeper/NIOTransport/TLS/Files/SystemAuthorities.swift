@@ -18,17 +18,20 @@ struct SystemAuthorities: Equatable, Sendable {
     init?() {
         let environment = ProcessInfo.processInfo.environment
         var files = environment["SSL_CERT_FILE"].map { [$0] } ?? []
-        var list = environment["SSL_CERT_DIR"] ?? ""
-        if !(files + list.split(separator: ":").map(String.init)).contains(where: FileManager.default.isReadableFile) {
+        var directoryList = environment["SSL_CERT_DIR"] ?? ""
+        let configuredPaths = files + directoryList.split(separator: ":").map(String.init)
+        if !configuredPaths.contains(where: FileManager.default.isReadableFile) {
             #if canImport(Darwin)
             return nil
             #else
+            // A variable that is set replaces its default, even if its paths are unreadable.
             files = files.isEmpty ? Self.standardFiles : []
-            list = environment["SSL_CERT_DIR"] ?? "/etc/ssl/certs"
+            directoryList = environment["SSL_CERT_DIR"] ?? "/etc/ssl/certs"
             #endif
         }
         file = files.first(where: FileManager.default.isReadableFile).flatMap(Self.read)
-        directories = list.split(separator: ":").map(String.init)
+        directories = directoryList.split(separator: ":").map(String.init)
+        // With the suffix, a symbolic link yields the date of its directory instead of its own.
         modificationDates = directories.map {
             (try? FileManager.default.attributesOfItem(atPath: $0 + "/."))?[.modificationDate] as? Date
         }

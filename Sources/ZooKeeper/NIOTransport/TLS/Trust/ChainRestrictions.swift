@@ -12,8 +12,15 @@ import Foundation
 enum ChainRestrictions {
     static let netscapeType: ASN1ObjectIdentifier = "2.16.840.1.113730.1.1"
     private static let crlDistributionPoints: ASN1ObjectIdentifier = "2.5.29.31"
+    private static let proxyCertificateMark: ASN1ObjectIdentifier = "1.3.6.1.5.5.7.1.14"
+    private static let addressRanges: ASN1ObjectIdentifier = "1.3.6.1.5.5.7.1.7"
+    private static let autonomousSystemRanges: ASN1ObjectIdentifier = "1.3.6.1.5.5.7.1.8"
+    /// Every name is compared with every constraint, so this limits the time that a chain can take.
+    private static let maximumNameComparisons = 1 << 17
 
+    /// - Parameter chain: The server's certificate, followed by its issuers up to a trusted one.
     static func failure(of chain: [Certificate]) -> ConnectionFailure? {
+        // The last certificate is trusted by itself, so its signature does not matter.
         if chain.dropLast().contains(where: \.hasWeakSignature) { return .serverCertificateHasWeakHash }
         for (index, certificate) in chain.enumerated().reversed() {
             if let failure = certificate.validityFailure { return failure }
@@ -34,22 +41,30 @@ enum ChainRestrictions {
         case .X509ExtensionID.subjectKeyIdentifier: node?.identifier != .octetString
         case .X509ExtensionID.authorityKeyIdentifier, .X509ExtensionID.subjectAlternativeName:
             node?.identifier != .sequence
-        case crlDistributionPoints: node?.identifier != .sequence || node?.children.contains { $0[0] == nil } == true
+        case crlDistributionPoints:
+            node?.identifier != .sequence || node?.children.contains(where: \.children.isEmpty) == true
         default: false
         }
     }
 
+    /// Returns why `certificate` cannot have its place in a chain, as the rest of a sentence that starts with its
+    /// subject.
+    ///
+    /// - Parameters:
+    ///   - issued: The certificates that precede it, starting with the server's. It is empty for the server's own one.
+    ///   - isLast: Whether it is the trusted certificate that ends the chain.
     private static func problem(of certificate: Certificate, above issued: ArraySlice<Certificate>, isLast: Bool)
         -> String?
     {
+        /// Checks the first byte of an extension's flags. A missing extension allows everything.
         func allows(anyOf bits: UInt8, in identifier: ASN1ObjectIdentifier) -> Bool {
             guard let value = certificate.extensions[oid: identifier]?.value else { return true }
             return ((try? ASN1BitString(derEncoded: value))?.bytes.first ?? 0) & bits != 0
         }
-        // The mark of a proxy certificate, and the ranges of RFC 3779, which matter only if the server has them.
-        let unevaluated: [ASN1ObjectIdentifier] = (issued.isEmpty ? [14, 7, 8] : [14]).map {
-            [1, 3, 6, 1, 5, 5, 7, 1, $0]
-        }
+        // The ranges of RFC 3779 matter only if the server has them.
+        let isServer = issued.isEmpty
+        let unevaluated =
+            isServer ? [proxyCertificateMark, addressRanges, autonomousSystemRanges] : [proxyCertificateMark]
         if let item = certificate.extensions.first(where: { unevaluated.contains($0.oid) }) {
             return "has the extension \(item.oid), which only OpenSSL can evaluate"
         }
@@ -58,8 +73,9 @@ enum ChainRestrictions {
         let certificateSigning: UInt8 = 0x04
         let server: UInt8 = 0x40
         guard let own = issued.first else {
-            return allows(anyOf: keyExchange, in: .X509ExtensionID.keyUsage) && allows(anyOf: server, in: netscapeType)
-                ? nil : "has a key usage or type that excludes TLS servers"
+            let allowsServers =
+                allows(anyOf: keyExchange, in: .X509ExtensionID.keyUsage) && allows(anyOf: server, in: netscapeType)
+            return allowsServers ? nil : "has a key usage or type that excludes TLS servers"
         }
         guard allows(anyOf: certificateSigning, in: .X509ExtensionID.keyUsage) else {
             return "has a key usage that lacks keyCertSign"
@@ -70,10 +86,20 @@ enum ChainRestrictions {
             return "is not marked as a CA"
         }
         guard let constraints = try? certificate.extensions.nameConstraints else { return nil }
-        let hosts = own.hostNames.filter { $0.contains(".") && !$0.contains(" ") }.map(GeneralName.dnsName)
-        let names = Set(hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.allNames))
+        return problem(with: constraints, server: own, intermediates: issued.dropFirst())
+    }
+
+    /// Returns why an authority's name constraints reject the certificates below it.
+    private static func problem(
+        with constraints: NameConstraints, server: Certificate, intermediates: ArraySlice<Certificate>
+    ) -> String? {
+        // These can be common names, which need not be host names.
+        let hosts = server.hostNames.filter { $0.contains(".") && !$0.contains(" ") }.map(GeneralName.dnsName)
+        // RFC 5280 exempts self-issued intermediates.
+        let constrained = [server] + intermediates.filter { !$0.isSelfIssued }
+        let names = Set(hosts + constrained.flatMap(\.allNames))
         let subtrees = constraints.permittedSubtrees + constraints.excludedSubtrees
-        guard names.count * subtrees.count <= 1 << 17 else { return "has too many name constraints" }
+        guard names.count * subtrees.count <= maximumNameComparisons else { return "has too many name constraints" }
         return names.first { !$0.satisfies(constraints) }.map { "has name constraints that exclude \($0)" }
     }
 }

@@ -34,30 +34,47 @@ extension GeneralName {
             return Match(DNSConstraints.domain(base.utf8, contains: name.utf8))
         case (.directoryName(let name), .directoryName(let base)):
             return Match(name.comparisonKey.starts(with: base.comparisonKey))
-        case (.ipAddress(let name), .ipAddress(let base)):
-            let address = name.bytes
-            let network = base.bytes
-            guard [4, 16].contains(address.count), [8, 32].contains(network.count) else { return .unknown }
-            let differences = zip(zip(address, network).map(^), network.dropFirst(address.count)).map(&)
-            return Match(network.count == 2 * address.count && differences.allSatisfy { $0 == 0 })
-        case (.rfc822Name(let name), .rfc822Name(let base)):
-            let name = Self.split(name, at: "@")
-            let base = Self.split(base, at: "@")
-            guard name.count == 2, base.count <= 2 else { return .unknown }
-            guard base.count == 1 || base[0].isEmpty || base[0] == name[0] else { return .outside }
-            return Self.match(host: name[1], base[base.count - 1])
+        case (.ipAddress(let name), .ipAddress(let base)): return Self.match(address: name.bytes, network: base.bytes)
+        case (.rfc822Name(let name), .rfc822Name(let base)): return Self.match(email: name, base)
         case (.uniformResourceIdentifier(let name), .uniformResourceIdentifier(let base)):
-            let parts = Self.split(name, at: "/")
-            guard parts.count > 2, parts[0].last == UInt8(ascii: ":"), parts[1].isEmpty else { return .unknown }
-            let authority = parts[2].prefix { !"?#".utf8.contains($0) }
-            let start = authority.lastIndex(of: UInt8(ascii: "@")).map { $0 + 1 } ?? authority.startIndex
-            let host = authority[start...].prefix { $0 != UInt8(ascii: ":") }
-            return host.contains(UInt8(ascii: "%")) ? .unknown : Self.match(host: host, Array(base.utf8)[...])
+            return Self.match(uri: name, base)
         case (.otherName(let name), .otherName(let base)): return name.typeID == base.typeID ? .unknown : nil
         // An internationalized email address; see RFC 8398.
         case (.otherName(let name), .rfc822Name): return name.typeID == "1.3.6.1.5.5.7.8.9" ? .unknown : nil
         default: return nil
         }
+    }
+
+    /// - Parameter network: An IPv4 or IPv6 address, followed by a mask of the same length.
+    private static func match(address: ArraySlice<UInt8>, network: ArraySlice<UInt8>) -> Match {
+        guard [4, 16].contains(address.count), [8, 32].contains(network.count) else { return .unknown }
+        let isSameFamily = network.count == 2 * address.count
+        let mask = network.dropFirst(address.count)
+        let differences = zip(address, network).map(^)
+        let maskedDifferences = zip(differences, mask).map(&)
+        return Match(isSameFamily && maskedDifferences.allSatisfy { $0 == 0 })
+    }
+
+    /// - Parameter base: Either `host` or `@host`, which allow every user, or `user@host`.
+    private static func match(email: String, _ base: String) -> Match {
+        let emailParts = split(email, at: "@")
+        let baseParts = split(base, at: "@")
+        guard emailParts.count == 2, baseParts.count <= 2 else { return .unknown }
+        let allowsEveryUser = baseParts.count == 1 || baseParts[0].isEmpty
+        guard allowsEveryUser || baseParts[0] == emailParts[0] else { return .outside }
+        return match(host: emailParts[1], baseParts[baseParts.count - 1])
+    }
+
+    /// Compares the host in a URI of the form `scheme://user@host:port/path?query#fragment`.
+    private static func match(uri: String, _ base: String) -> Match {
+        let parts = split(uri, at: "/")
+        let hasAuthority = parts.count > 2 && parts[0].last == UInt8(ascii: ":") && parts[1].isEmpty
+        guard hasAuthority else { return .unknown }
+        let authority = parts[2].prefix { !"?#".utf8.contains($0) }
+        let hostStart = authority.lastIndex(of: UInt8(ascii: "@")).map { $0 + 1 } ?? authority.startIndex
+        let host = authority[hostStart...].prefix { $0 != UInt8(ascii: ":") }
+        let isPercentEncoded = host.contains(UInt8(ascii: "%"))
+        return isPercentEncoded ? .unknown : match(host: host, Array(base.utf8)[...])
     }
 
     /// Unlike a DNS constraint, one on an email address or a URI includes subdomains only if it starts with a dot.

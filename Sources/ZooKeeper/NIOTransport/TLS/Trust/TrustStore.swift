@@ -26,12 +26,14 @@ struct TrustStore: Sendable {
 
     subscript(subject: X509.DistinguishedName) -> [EncodedCertificate] { bySubject[subject.comparisonKey] ?? [] }
 
-    /// Follows one issuer for each certificate, as OpenSSL does.
+    /// Builds a path upwards from the server's certificate, and proposes a chain wherever a trusted issuer could end
+    /// it. The path follows one issuer for each certificate, as OpenSSL does.
     func candidates(for own: EncodedCertificate, sentWith others: [EncodedCertificate]) throws(ConnectionFailure)
         -> Candidates
     {
         var path = [try own.decoded()]
         var result = Candidates(top: path[0])
+        /// Returns the entries that could extend the path, and records a failure if one cannot be decoded.
         func issuers(among entries: [EncodedCertificate]) -> [(entry: EncodedCertificate, certificate: Certificate)] {
             entries.compactMap { entry in
                 do throws(ConnectionFailure) {
@@ -45,24 +47,29 @@ struct TrustStore: Sendable {
             }
         }
         let sent = TrustStore(Array(others.prefix(2 * Self.maximumChainLength)), trustsIntermediates: false)
-        if self[own.subject].contains(where: { $0.bytes == own.bytes && trusts($0, path[0]) }) {
-            result.chains = [path]
-        }
+        let isTrustedItself = self[own.subject].contains { $0.bytes == own.bytes && trusts($0, path[0]) }
+        if isTrustedItself { result.chains = [path] }
         while path.count < Self.maximumChainLength, !result.top.isRoot {
             let stored = issuers(among: self[result.top.issuer])
-            let denied = stored.filter { $0.entry.isTrustedForServers == false }.map(\.certificate.publicKey)
-            if !denied.isEmpty {
+            let deniedKeys = stored.filter { $0.entry.isTrustedForServers == false }.map(\.certificate.publicKey)
+            if !deniedKeys.isEmpty {
                 result.failure = .invalidServerCertificate(
                     "'\(result.top.issuer.text)' is marked as not trusted for servers")
             }
-            let allowed = stored.filter { !denied.contains($0.certificate.publicKey) }
-            result.chains += allowed.filter(trusts).map { path + [$0.certificate] }
+            let allowed = stored.filter { !deniedKeys.contains($0.certificate.publicKey) }
+            let trusted = allowed.filter(trusts).map(\.certificate)
+            result.chains += trusted.map { path + [$0] }
+
             // A server cannot replace a trusted issuer with a less restricted copy, unless that issuer has expired.
-            let current = allowed.filter(trusts).map(\.certificate).filter { $0.validityFailure == nil }
-            let usedKeys = denied + (path.dropFirst() + current).map(\.publicKey)
-            let next = (issuers(among: sent[result.top.issuer]) + stored.filter { !trusts($0.entry, $0.certificate) })
-                .map(\.certificate).filter { !usedKeys.contains($0.publicKey) }
-            guard let issuer = next.first(where: { $0.validityFailure == nil }) ?? next.first else { break }
+            let trustedAndCurrent = trusted.filter { $0.validityFailure == nil }
+            let excludedKeys = deniedKeys + (path.dropFirst() + trustedAndCurrent).map(\.publicKey)
+            let sentIssuers = issuers(among: sent[result.top.issuer])
+            let storedIntermediates = stored.filter { !trusts($0.entry, $0.certificate) }
+            let intermediates = (sentIssuers + storedIntermediates).map(\.certificate).filter {
+                !excludedKeys.contains($0.publicKey)
+            }
+            let currentIntermediate = intermediates.first { $0.validityFailure == nil }
+            guard let issuer = currentIntermediate ?? intermediates.first else { break }
             path.append(issuer)
             result.top = issuer
         }
