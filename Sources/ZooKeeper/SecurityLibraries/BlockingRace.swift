@@ -36,10 +36,7 @@ struct BlockingRace {
                     continue
                 }
             }
-            var entries = pending.map { pollfd(fd: $0.socket.descriptor, events: Int16(POLLOUT), revents: 0) }
-            let wait = max(.zero, untried.isEmpty ? deadline - .now : min(delay, deadline - .now))
-            poll(&entries, nfds_t(pending.count), Int32(clamping: wait.milliseconds + 1))
-            guard let index = entries.firstIndex(where: { $0.revents != 0 }) else { continue }
+            guard let index = waitForAttempt(until: deadline) else { continue }
             let connection = pending.remove(at: index)
             let failure = ConnectionFailure(number: connection.socket.pendingError)
             // A server that has already closed the connection did accept it.
@@ -47,6 +44,16 @@ struct BlockingRace {
             record(failure, at: connection.address)
         }
         return nil
+    }
+
+    /// Returns the index of a pending attempt that has succeeded or failed. Returns `nil` if none has done so when the
+    /// next address is due or `deadline` has passed.
+    private func waitForAttempt(until deadline: Uptime) -> Int? {
+        var entries = pending.map { pollfd(fd: $0.socket.descriptor, events: Int16(POLLOUT), revents: 0) }
+        let wait = max(.zero, untried.isEmpty ? deadline - .now : min(delay, deadline - .now))
+        let roundedUpMilliseconds = Int32(clamping: wait.milliseconds + 1)
+        poll(&entries, nfds_t(pending.count), roundedUpMilliseconds)
+        return entries.firstIndex { $0.revents != 0 }
     }
 
     mutating func record(_ failure: ConnectionFailure, at address: String) {

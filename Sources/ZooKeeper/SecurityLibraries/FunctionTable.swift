@@ -18,9 +18,11 @@ struct FunctionTable<Functions>: @unchecked Sendable {
     /// - Parameters:
     ///   - names: The file names that the library has on different distributions.
     ///   - remedy: What needs the library, and how to install it.
+    ///   - bind: Fills the table from the library, and returns the name of a symbol that is missing.
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
     init(loading names: [String], remedy: String, bind: Binder) throws(ZooKeeperError) {
         func missing(_ reason: String) -> ZooKeeperError {
+            // Without a free file descriptor, even a library that is installed cannot be loaded.
             .currentDescriptorShortage()
                 ?? ZooKeeperError(.libraryMissing, operation: "connect", detail: "\(remedy) (\(reason))")
         }
@@ -35,9 +37,10 @@ struct FunctionTable<Functions>: @unchecked Sendable {
         }
         guard let (library, name) = found else { throw missing(reasons.joined(separator: "; ")) }
         let table = UnsafeMutablePointer<Functions>.allocate(capacity: 1)
-        if let symbol = bind(library.handle, table) {
+        let missingSymbol = bind(library.handle, table)
+        if let missingSymbol {
             table.deallocate()
-            throw missing("\(name) has no '\(String(cString: symbol))'")
+            throw missing("\(name) has no '\(String(cString: missingSymbol))'")
         }
         functions = UnsafePointer(table)
     }

@@ -113,7 +113,9 @@ final class DigestExchange: SASLExchange {
         var length: UInt32 = 0
         // The library parses challenges as C strings.
         let input = challenge + [0]
-        for _ in 0..<4 {
+        // The library may prompt for values such as the password, after which the same step must be repeated.
+        let maximumAttempts = 4
+        for _ in 0..<maximumAttempts {
             let status = input.withUnsafeBytes {
                 library.sasl_client_step(
                     connection, $0.baseAddress, UInt32(challenge.count), &prompts, &token,
@@ -124,16 +126,22 @@ final class DigestExchange: SASLExchange {
                 guard isComplete || status == Status.proceed else { return nil }
                 return token.map { Array(UnsafeRawBufferPointer(start: $0, count: Int(length))) } ?? []
             }
-            var prompt = prompts
-            while let current = prompt, current.pointee.id != 0 {
-                let string = strdup(value(for: current.pointee))
-                strings.append(string)
-                current.pointee.result = UnsafeRawPointer(string)
-                current.pointee.length = UInt32(string.map { strlen($0) } ?? 0)
-                prompt = current + 1
-            }
+            fillIn(prompts)
         }
         return nil
+    }
+
+    /// Stores the response in each prompt of a C array.
+    private func fillIn(_ prompts: UnsafeMutablePointer<czk_sasl_prompt>?) {
+        let endOfList: UInt = 0
+        var prompt = prompts
+        while let current = prompt, current.pointee.id != endOfList {
+            let string = strdup(value(for: current.pointee))
+            strings.append(string)
+            current.pointee.result = UnsafeRawPointer(string)
+            current.pointee.length = UInt32(string.map { strlen($0) } ?? 0)
+            prompt = current + 1
+        }
     }
 
     private func value(for prompt: czk_sasl_prompt) -> String {

@@ -46,11 +46,18 @@ extension GSSAPI {
     func check(_ call: (UnsafeMutablePointer<UInt32>) -> UInt32) throws(KerberosError) -> Bool {
         var minor: UInt32 = 0
         let major = KerberosExitGate.call { call(&minor) }
-        guard major >> 16 != 0 else { return major & 1 != 0 }
+        // The upper half of a major status has the errors, and the lower half has flags; see RFC 2744, section 3.9.1.
+        let hasFailed = major >> 16 != 0
+        let continueNeeded: UInt32 = 1
+        guard hasFailed else { return major & continueNeeded != 0 }
         var ignored: UInt32 = 0
         var position: UInt32 = 0
         var text: czk_gss_buffer = czk_gss_buffer()
-        let (status, type): (UInt32, Int32) = minor == 0 ? (major, 1) : (minor, 2)
+        // Describe the minor status if there is one, because it comes from Kerberos and is more specific.
+        let majorType: Int32 = 1
+        let minorType: Int32 = 2
+        let status = minor == 0 ? major : minor
+        let type = minor == 0 ? majorType : minorType
         _ = KerberosExitGate.call { self.gss_display_status(&ignored, status, type, nil, &position, &text) }
         throw KerberosError(reason: String(decoding: take(&text), as: UTF8.self).sanitized, minorStatus: minor)
     }

@@ -46,22 +46,26 @@ final class KerberosContext {
         firstToken = try advance([])
     }
 
+    /// Returns the token that responds to `challenge`, or the first token if `challenge` is empty.
     func advance(_ challenge: [UInt8]) throws(KerberosError) -> [UInt8] {
-        var granted: UInt32 = 0
-        var seconds: Int32 = 0
+        let defaultLifetime: UInt32 = 0
+        var grantedFlags: UInt32 = 0
+        var lifetimeSeconds: Int32 = 0
         let (token, continues) = try library.transform(challenge) { minor, input, output in
             library.gss_init_sec_context(
                 minor, credential.pointer, &context.pointer, target.pointer, czk_gss_kerberos(),
-                Flag.mutual | Flag.sequence | Flag.integrity, 0, nil, challenge.isEmpty ? nil : input, nil, output,
-                &granted, &seconds)
+                Flag.mutual | Flag.sequence | Flag.integrity, defaultLifetime, nil, challenge.isEmpty ? nil : input,
+                nil, output, &grantedFlags, &lifetimeSeconds)
         }
-        guard continues || granted & Flag.mutual != 0 else { throw KerberosError(reason: "no mutual authentication") }
+        let isMutual = grantedFlags & Flag.mutual != 0
+        guard continues || isMutual else { throw KerberosError(reason: "no mutual authentication") }
         isEstablished = !continues
-        expiry = .now + .seconds(seconds)
+        expiry = .now + .seconds(lifetimeSeconds)
         return token
     }
 
-    /// Both messages consist of a bit mask of layers and a three-byte buffer size.
+    /// Returns the response to the server's offer of security layers. The offer and the response each consist of a bit
+    /// mask of layers and a three-byte buffer size.
     func chooseNoSecurityLayer(offeredIn challenge: [UInt8]) throws(KerberosError) -> [UInt8] {
         let noLayer: UInt8 = 1
         let offer = try library.transform(challenge) { library.gss_unwrap($0, context.pointer, $1, $2, nil, nil) }
@@ -69,8 +73,11 @@ final class KerberosContext {
         guard offer.count == 4, offer[0] & noLayer != 0 else {
             throw KerberosError(reason: "it requires a security layer")
         }
-        return try library.transform([noLayer, 0, 0, 0]) { library.gss_wrap($0, context.pointer, 0, 0, $1, nil, $2) }
-            .output
+        let withoutEncryption: Int32 = 0
+        let defaultProtection: UInt32 = 0
+        return try library.transform([noLayer, 0, 0, 0]) {
+            library.gss_wrap($0, context.pointer, withoutEncryption, defaultProtection, $1, nil, $2)
+        }.output
     }
 }
 #endif

@@ -31,10 +31,12 @@ final class KerberosExchange: SASLExchange {
             return context.firstToken
         } catch {
             // These numbers are in `<krb5/krb5.h>`.
+            let unreachableKDC: Int32 = -1_765_328_228
+            let unknownServerPrincipal: Int32 = -1_765_328_377
             let remedy =
                 switch Int32(bitPattern: error.minorStatus) {
-                case -1_765_328_228: "check that the KDC in krb5.conf is running and reachable"
-                case -1_765_328_377:
+                case unreachableKDC: "check that the KDC in krb5.conf is running and reachable"
+                case unknownServerPrincipal:
                     "list the server by the host name in the server's principal, or specify that principal"
                 default: login.remedy
                 }

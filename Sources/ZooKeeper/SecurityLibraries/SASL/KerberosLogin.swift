@@ -67,6 +67,8 @@ struct KerberosLogin: Sendable {
         return context
     }
 
+    /// Returns the client's tickets. The first call fixes their principal and source, and a later one throws for
+    /// another principal, whose permissions the client must not gain.
     private func adopt(_ principal: String, from source: KerberosSource) throws(KerberosError) -> KerberosTickets {
         let tickets = shared.tickets.withLock { adopted in
             let tickets = adopted ?? KerberosTickets(source, principal: principal, server: server, scope: scope)

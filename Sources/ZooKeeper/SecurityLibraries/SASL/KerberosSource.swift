@@ -71,10 +71,12 @@ struct KerberosSource: Sendable {
         return String(decoding: text.output, as: UTF8.self)
     }
 
+    /// Returns a credential. For each argument that is `nil`, the library uses its default.
     private func acquire(_ principal: String?, cache: KerberosCache?, keytab: String?) throws(KerberosError)
         -> GSSAPI.Handle
     {
-        let name = principal == nil ? nil : try library.importName(principal ?? "")
+        let name: GSSAPI.Handle? = if let principal { try library.importName(principal) } else { nil }
+        // The credential keeps its cache alive, because a cache is destroyed with its last reference.
         let credential = GSSAPI.Handle { [library] minor, pointer in
             withExtendedLifetime(cache) { library.gss_release_cred(&minor, &pointer) }
         }
@@ -102,8 +104,9 @@ struct KerberosSource: Sendable {
         }
         guard status == 0 else { return nil }
         let name = String(decoding: text.prefix { $0 != 0 }, as: UTF8.self)
-        let type = "FILE:"
-        return name.hasPrefix(type) && access(String(name.dropFirst(type.count)), R_OK) != 0 ? nil : name
+        let filePrefix = "FILE:"
+        let isUnreadableFile = name.hasPrefix(filePrefix) && access(String(name.dropFirst(filePrefix.count)), R_OK) != 0
+        return isUnreadableFile ? nil : name
     }
 }
 #endif

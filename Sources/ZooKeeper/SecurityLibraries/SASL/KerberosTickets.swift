@@ -66,20 +66,30 @@ final class KerberosTickets: Sendable {
         }
     }
 
+    /// Renews the tickets that are due, and schedules the next check.
     private func check(_ scope: SASLScope) {
-        guard let hosts = scope.hosts.withLock({ $0 })() else { return }
+        let hostsOfOpenClient = scope.hosts.withLock { $0 }
+        guard let hosts = hostsOfOpenClient() else { return }
         let targets = Set(hosts.map { KerberosTarget(server, host: $0) })
         let now = Uptime.now
-        let times = entries.withLock { entries in targets.map { entries[$0]?.schedule.nextRequest ?? now } }
-        let due = zip(targets, times).filter { $1 <= now }.map(\.0)
-        guard !due.isEmpty else { return scheduleCheck(at: times.reduce(now + Self.checkInterval, min), scope) }
+        let requestTimes = entries.withLock { entries in targets.map { entries[$0]?.schedule.nextRequest ?? now } }
+        let due = zip(targets, requestTimes).filter { $1 <= now }.map(\.0)
+        guard !due.isEmpty else {
+            let nextCheck = requestTimes.reduce(now + Self.checkInterval, min)
+            return scheduleCheck(at: nextCheck, scope)
+        }
         DetachedThread.start("zk-kerberos") { [self] in
             renew(due, scope.logger)
-            _ = entries.withLock { entries in
-                defer { entries = entries.filter { targets.contains($0.key) || $0.value.schedule.expiry > now } }
-                return entries
-            }
+            removeExpiredEntries(except: targets, at: now)
             scheduleCheck(at: .now, scope)
+        }
+    }
+
+    private func removeExpiredEntries(except targets: Set<KerberosTarget>, at now: Uptime) {
+        // The closure returns the previous entries, so that their caches are destroyed outside the lock.
+        _ = entries.withLock { entries in
+            defer { entries = entries.filter { targets.contains($0.key) || $0.value.schedule.expiry > now } }
+            return entries
         }
     }
 
@@ -91,7 +101,9 @@ final class KerberosTickets: Sendable {
                 let context = try KerberosContext(source.library, credential.handle, target)
                 record(try source.save(credential), for: target, expiry: context.expiry)
             } catch {
-                guard update(target, { $0.schedule.recordFailure(now: .now) }).schedule.failures == 0 else { continue }
+                let earlierFailures = update(target) { $0.schedule.recordFailure(now: .now) }.schedule.failures
+                // Log only the first of several consecutive failures.
+                guard earlierFailures == 0 else { continue }
                 logger?.report(
                     .warning, "cannot obtain a new Kerberos ticket for a server; retrying in the background",
                     metadata: ["zookeeper.server": "\(target.name)", "zookeeper.error": "\(error.reason)"])

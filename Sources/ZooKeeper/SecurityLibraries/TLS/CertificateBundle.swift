@@ -56,19 +56,24 @@ final class CertificateBundle: @unchecked Sendable {
     private func readKey(_ bytes: [UInt8], isPEM: Bool, password: String, of file: CertificateFile)
         throws(ConnectionFailure)
     {
-        key =
-            isPEM
-            ? library.reading(bytes) { library.PEM_read_bio_PrivateKey($0, nil, nil, password) }
-            : library.reading(bytes) { library.d2i_PrivateKey_bio($0, nil) }
+        if isPEM {
+            key = library.reading(bytes) { library.PEM_read_bio_PrivateKey($0, nil, nil, password) }
+        } else {
+            // In DER, a plain key and an encrypted one need different functions.
+            key =
+                library.reading(bytes) { library.d2i_PrivateKey_bio($0, nil) }
                 ?? library.reading(bytes) { library.d2i_PKCS8PrivateKey_bio($0, nil, nil, password) }
+        }
         guard key == nil else { return }
-        if isPEM ? !bytes.contains(Array("PRIVATE KEY-----".utf8)) : !certificates.isEmpty {
-            throw file.failure("it contains no private key; set the key file to the file that does")
+        // DER has no labels, so only a certificate shows that the file is something other than a key.
+        let lacksKey = isPEM ? !bytes.contains(Array("PRIVATE KEY-----".utf8)) : !certificates.isEmpty
+        if lacksKey { throw file.failure("it contains no private key; set the key file to the file that does") }
+        let isUnencryptedPEM = isPEM && !bytes.contains(Array("ENCRYPTED".utf8))
+        if isUnencryptedPEM {
+            throw file.failure("its private key is damaged or of an unsupported type (\(library.takeFailure().reason))")
         }
         throw file.failure(
-            isPEM && !bytes.contains(Array("ENCRYPTED".utf8))
-                ? "its private key is damaged or of an unsupported type (\(library.takeFailure().reason))"
-                : "the key must be in PEM, DER or PKCS #12 format, and an encrypted key needs the correct password")
+            "the key must be in PEM, DER or PKCS #12 format, and an encrypted key needs the correct password")
     }
 }
 #endif

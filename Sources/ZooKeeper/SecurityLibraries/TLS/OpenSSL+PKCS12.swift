@@ -11,12 +11,15 @@ extension OpenSSL {
     func convertPKCS12(_ file: CertificateFile, password: String) throws(ConnectionFailure) -> [UInt8]? {
         guard let store = reading(file.bytes, { self.d2i_PKCS12_bio($0, nil) }) else { return nil }
         defer { self.PKCS12_free(store) }
+        // The store may have no password although one is configured.
         if let text = decrypt(store, password: password) ?? decrypt(store, password: "") { return text }
-        guard self.PKCS12_verify_mac(store, password, -1) == 1 else {
+        let nullTerminated: Int32 = -1
+        guard self.PKCS12_verify_mac(store, password, nullTerminated) == 1 else {
             throw file.failure(
                 "it is a PKCS #12 store, which needs the correct password and, if it is encrypted, a MAC")
         }
-        // This applies only to the current thread, so connections never use the older algorithms.
+        // The password is correct, so try the older algorithms. They are enabled only for the current thread, so
+        // connections never use them.
         let previous = self.OSSL_LIB_CTX_set0_default?(makeLegacyContext())
         defer { _ = self.OSSL_LIB_CTX_set0_default?(previous) }
         self.ERR_clear_error()

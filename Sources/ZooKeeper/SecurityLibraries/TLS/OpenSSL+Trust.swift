@@ -57,14 +57,19 @@ extension OpenSSL {
         // An entry in the error queue would make the handshake fail later.
         _ = self.ERR_set_mark()
         defer { _ = self.ERR_pop_to_mark() }
+        // A chain ends at a certificate of the authority file, which therefore needs no issuer.
         guard !isInAuthorityFile(certificate, of: verification), hasSigned(issuer) else { return false }
         if isCurrent(issuer) { return true }
         // An expired or future copy in the store must not hide a current one from the server, unless it is distrusted.
         let sent = elements(of: self.X509_STORE_CTX_get0_untrusted(verification))
+        let isFromServer = sent.contains { $0 == issuer }
+        if isFromServer { return true }
         let forServers: Int32 = 3
         let rejected: Int32 = 2
-        return sent.contains { $0 == issuer } || self.X509_check_trust(issuer, forServers, 0) == rejected
-            || !sent.contains { isCurrent($0) && hasSigned($0) }
+        let isDistrusted = self.X509_check_trust(issuer, forServers, 0) == rejected
+        if isDistrusted { return true }
+        let serverHasCurrentCopy = sent.contains { isCurrent($0) && hasSigned($0) }
+        return !serverHasCurrentCopy
     }
 
     /// A chain ends at such a certificate, but OpenSSL looks for the server's own one only after all of its issuers.
@@ -79,6 +84,23 @@ extension OpenSSL {
 
     // MARK: Messages
 
+    /// The `X509_V_ERR` constants that have an explanation of their own.
+    private enum Verdict: Int {
+        case issuerNotFound = 2
+        case invalidSignature = 7
+        case notValidYet = 9
+        case expired = 10
+        case selfSignedServer = 18
+        case selfSignedIssuer = 19
+        case issuerNotFoundLocally = 20
+        case unverifiableServerSignature = 21
+        case hostNameMismatch = 62
+        case addressMismatch = 64
+        case weakServerKey = 66
+        case weakIssuerKey = 67
+        case weakHash = 68
+    }
+
     /// - Parameters:
     ///   - verdict: One of the `X509_V_ERR` constants in `<openssl/x509_vfy.h>`.
     ///   - sent: The stack of certificates that the server has sent.
@@ -87,21 +109,24 @@ extension OpenSSL {
         -> ConnectionFailure
     {
         let reason = self.X509_verify_cert_error_string(verdict).map { String(cString: $0) } ?? "error \(verdict)"
-        switch verdict {
-        case 2, 7, 18, 19, 20, 21:
+        let known = Verdict(rawValue: verdict)
+        switch known {
+        case .issuerNotFound, .issuerNotFoundLocally, .invalidSignature, .unverifiableServerSignature,
+            .selfSignedServer, .selfSignedIssuer:
+            // A damaged extension also keeps OpenSSL from finding an issuer, and is the more precise explanation.
             let isInvalid: UInt32 = 0x80
             if let damaged = elements(of: sent).first(where: { self.X509_get_extension_flags($0) & isInvalid != 0 }) {
                 return .damagedExtension(in: text(of: self.X509_get_subject_name(damaged)))
             }
             return .unknownAuthority(
                 reason, issuer: elements(of: chain).last.map { text(of: self.X509_get_issuer_name($0)) },
-                isChainComplete: [18, 19].contains(verdict), settings)
-        case 9: return .serverCertificateNotValidYet
-        case 10: return .serverCertificateExpired
-        case 62, 64: return .serverCertificateDoesNotList(host.text)
-        case 66, 67: return .serverCertificateHasWeakKey(reason)
-        case 68: return .serverCertificateHasWeakHash
-        default: return .invalidServerCertificate(reason)
+                isChainComplete: known == .selfSignedServer || known == .selfSignedIssuer, settings)
+        case .notValidYet: return .serverCertificateNotValidYet
+        case .expired: return .serverCertificateExpired
+        case .hostNameMismatch, .addressMismatch: return .serverCertificateDoesNotList(host.text)
+        case .weakServerKey, .weakIssuerKey: return .serverCertificateHasWeakKey(reason)
+        case .weakHash: return .serverCertificateHasWeakHash
+        case nil: return .invalidServerCertificate(reason)
         }
     }
 

@@ -60,10 +60,10 @@ extension OpenSSL {
         let error = self.ERR_peek_error()
         defer { self.ERR_clear_error() }
         // The layout of an error code is described in `<openssl/err.h>`.
-        let (isSystemError, library, reason) =
-            isVersion1
-            ? (false, error >> 24, Int(error & 0xFFF))
-            : (error & 0x8000_0000 != 0, (error >> 23) & 0xFF, Int(error & 0x7F_FFFF))
+        let systemErrorFlag: UInt = 0x8000_0000
+        let isSystemError = !isVersion1 && error & systemErrorFlag != 0
+        let library = isVersion1 ? error >> 24 : (error >> 23) & 0xFF
+        let reason = Int(isVersion1 ? error & 0xFFF : error & 0x7F_FFFF)
         if isSystemError { return Failure(reason: String(cString: strerror(Int32(reason)))) }
         let sslLibrary: UInt = 20
         let firstAlert: Int = 1000

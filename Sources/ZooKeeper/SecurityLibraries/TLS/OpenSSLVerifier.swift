@@ -52,7 +52,8 @@ struct OpenSSLVerifier: Sendable {
         return { encodings, host throws(ConnectionFailure) in try verify(encodings, host, context, settings) }
     }
 
-    /// Sets up the verification as OpenSSL does for its own handshakes.
+    /// Returns only if the server that has sent these certificates is trusted. It sets up the verification as OpenSSL
+    /// does for its own handshakes.
     private func verify(_ encodings: [[UInt8]], _ host: TLSHostName, _ context: TrustContext, _ settings: TLS)
         throws(ConnectionFailure)
     {
@@ -69,17 +70,21 @@ struct OpenSSLVerifier: Sendable {
         guard let own = certificates.first, certificates.count == encodings.count else {
             throw .invalidServerCertificate("OpenSSL cannot decode it or one of its issuers")
         }
-        guard verification != nil, certificates.allSatisfy({ library.OPENSSL_sk_push(sent, $0) > 0 }),
-            library.X509_STORE_CTX_init(verification, context.store, own, sent) == 1,
-            library.X509_STORE_CTX_set_default(verification, "ssl_server") == 1,
-            case let parameters = library.X509_STORE_CTX_get0_param(verification),
-            library.X509_VERIFY_PARAM_set1(parameters, library.SSL_CTX_get0_param(context.pointer)) == 1
-        else { throw .tls("cannot verify the server's certificate with OpenSSL (\(library.takeFailure().reason))") }
+        func check(_ hasSucceeded: Bool) throws(ConnectionFailure) {
+            if hasSucceeded { return }
+            throw .tls("cannot verify the server's certificate with OpenSSL (\(library.takeFailure().reason))")
+        }
+        try check(verification != nil)
+        for certificate in certificates { try check(library.OPENSSL_sk_push(sent, certificate) > 0) }
+        try check(library.X509_STORE_CTX_init(verification, context.store, own, sent) == 1)
+        try check(library.X509_STORE_CTX_set_default(verification, "ssl_server") == 1)
+        let parameters = library.X509_STORE_CTX_get0_param(verification)
+        try check(library.X509_VERIFY_PARAM_set1(parameters, library.SSL_CTX_get0_param(context.pointer)) == 1)
         // Many builds default to level 1, which allows RSA keys of 1024 bits and, in OpenSSL 1.1, SHA-1.
         library.X509_VERIFY_PARAM_set_auth_level(
             parameters, max(2, library.SSL_CTX_get_security_level(context.pointer)))
-        guard !settings.verifiesHostName || library.require(host, in: parameters) else {
-            throw TLSHostName.invalid(host.text)
+        if settings.verifiesHostName {
+            guard library.require(host, in: parameters) else { throw TLSHostName.invalid(host.text) }
         }
         guard library.X509_verify_cert(verification) == 1 else {
             let verdict = Int(library.X509_STORE_CTX_get_error(verification))

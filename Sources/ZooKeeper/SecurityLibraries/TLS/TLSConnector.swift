@@ -57,28 +57,36 @@ final class TLSConnector: Sendable {
     private func present(_ identity: Identity, on connection: OpaquePointer) -> ConnectionFailure? {
         defer { withExtendedLifetime(identity) {} }
         let certificates = identity.chain.certificates
-        let file = identity.files[0]
+        let certificateFile = identity.files[0]
         guard library.X509_check_private_key(certificates.first, identity.key.key) == 1 else {
             library.ERR_clear_error()
             let keyFile = identity.files[identity.files.count - 1]
-            return .tls("the key in \(keyFile.path) does not match the certificate in \(file.path)")
+            return .tls("the key in \(keyFile.path) does not match the certificate in \(certificateFile.path)")
         }
         // Without a chain, OpenSSL looks for the issuers among the authorities.
         let chain = certificates.count > 1 ? library.OPENSSL_sk_new_null() : nil
         defer { library.OPENSSL_sk_free(chain) }
         for issuer in certificates.dropFirst() { _ = library.OPENSSL_sk_push(chain, issuer) }
         library.ERR_clear_error()
-        if library.SSL_use_cert_and_key(connection, certificates.first, identity.key.key, chain, 1) == 1 { return nil }
+        let replacesExisting: Int32 = 1
+        let status = library.SSL_use_cert_and_key(
+            connection, certificates.first, identity.key.key, chain, replacesExisting)
+        if status == 1 { return nil }
         let failure = library.takeFailure()
         // These numbers are in `<openssl/sslerr.h>`.
+        let weakIssuerKey = 397
+        let weakHash = 398
+        let weakKey = 399
         let problem =
             switch failure.number {
-            case 399: "its key is too weak for OpenSSL; reissue it with an EC key, or an RSA key of at least 2048 bits"
-            case 397: "the key of one of its issuers is too weak for OpenSSL; obtain it from another authority"
-            case 398: "it is signed with a weak hash such as SHA-1, which OpenSSL rejects; reissue it with SHA-256"
+            case weakKey:
+                "its key is too weak for OpenSSL; reissue it with an EC key, or an RSA key of at least 2048 bits"
+            case weakIssuerKey:
+                "the key of one of its issuers is too weak for OpenSSL; obtain it from another authority"
+            case weakHash: "it is signed with a weak hash such as SHA-1, which OpenSSL rejects; reissue it with SHA-256"
             default: "OpenSSL cannot use it for TLS"
             }
-        return file.failure("\(problem) (\(failure.reason))")
+        return certificateFile.failure("\(problem) (\(failure.reason))")
     }
 }
 #endif

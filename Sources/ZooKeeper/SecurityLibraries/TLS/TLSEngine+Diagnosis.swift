@@ -25,11 +25,13 @@ extension TLSEngine {
 
     func explain(_ failure: OpenSSL.Failure) -> ConnectionFailure {
         let verdict = library.SSL_get_verify_result(connection)
-        guard verdict == 0 else {
+        let noVerificationError = 0
+        guard verdict == noVerificationError else {
             return library.explain(
                 verdict: verdict, sent: library.SSL_get_peer_cert_chain(connection),
                 chain: library.SSL_get0_verified_chain(connection), host: host, settings)
         }
+        // The server's certificate is not the cause, so the client's may be.
         let clientAuthOrAnyUsage: UInt32 = 0x102
         let certificate = clientCertificate.map {
             let usage = library.X509_get_extended_key_usage(library.SSL_get_certificate(connection))

@@ -24,13 +24,21 @@ final class TLSEngine {
         outgoing = library.BIO_new(library.BIO_s_mem())
         library.SSL_set_bio(connection, incoming, outgoing)
 
-        let setServerName: Int32 = 55
-        guard !settings.verifiesHostName || library.require(name, in: library.SSL_get0_param(connection)),
-            !name.isServerName || library.SSL_ctrl(connection, setServerName, 0, name.text) == 1
-        else {
+        guard configureHostName() else {
             library.ERR_clear_error()
             throw TLSHostName.invalid(host)
         }
+    }
+
+    /// Makes OpenSSL verify the host's name, and send it to the server (SNI), as far as each applies. Returns `false`
+    /// if OpenSSL cannot use the name.
+    private func configureHostName() -> Bool {
+        if settings.verifiesHostName {
+            guard library.require(host, in: library.SSL_get0_param(connection)) else { return false }
+        }
+        guard host.isServerName else { return true }
+        let setServerName: Int32 = 55
+        return library.SSL_ctrl(connection, setServerName, 0, host.text) == 1
     }
 
     deinit { library.SSL_free(connection) }
@@ -63,10 +71,12 @@ final class TLSEngine {
 
     /// Returns the plaintext of the next record, or an empty array if more ciphertext is needed.
     func decrypt() throws(ConnectionFailure) -> [UInt8] {
+        // A failure leaves the closure through this variable, and is thrown afterwards with its type intact.
         var result = Result<Int, ConnectionFailure>.success(0)
-        let plaintext = [UInt8](unsafeUninitializedCapacity: 16_384) { buffer, length in
+        let maximumRecordLength = 16_384
+        let plaintext = [UInt8](unsafeUninitializedCapacity: maximumRecordLength) { buffer, length in
             result = Result { [buffer] () throws(ConnectionFailure) in
-                try perform { library.SSL_read(connection, buffer.baseAddress, 16_384) }
+                try perform { library.SSL_read(connection, buffer.baseAddress, Int32(maximumRecordLength)) }
             }
             length = (try? result.get()) ?? 0
         }

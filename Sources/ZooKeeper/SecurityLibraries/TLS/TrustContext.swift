@@ -50,11 +50,16 @@ final class TrustContext: @unchecked Sendable {
             let index = slots.firstIndex {
                 $0.file == settings.authorityFile && $0.password == settings.authorityPassword
             }
-            slots.append(
-                index.map { slots.remove(at: $0) }
-                    ?? Slot(file: settings.authorityFile, password: settings.authorityPassword))
+            // Move the slot to the end, so that the least recently used one is evicted first.
+            let slot: Slot
+            if let index {
+                slot = slots.remove(at: index)
+            } else {
+                slot = Slot(file: settings.authorityFile, password: settings.authorityPassword)
+            }
+            slots.append(slot)
             if slots.count > maximumSlots { slots.removeFirst() }
-            return slots[slots.count - 1]
+            return slot
         }
         let file = slot.file.isEmpty ? nil : try CertificateFile(slot.file, role: "authority file")
         let source = file.map { Source(file: $0) } ?? systemSource(library)
@@ -109,13 +114,7 @@ final class TrustContext: @unchecked Sendable {
         case .system(let file, let directories):
             // As in OpenSSL, the directories still apply if the system's file is missing or damaged.
             if let file { try? add(file, password: "") }
-            let results =
-                directories?.map { library.SSL_CTX_load_verify_locations(pointer, nil, $0) }
-                ?? [
-                    library.SSL_CTX_set_default_verify_dir(pointer),
-                    library.SSL_CTX_set_default_verify_store?(pointer) ?? 1,
-                ]
-            guard results.allSatisfy({ $0 == 1 }) else {
+            guard addSystemDirectories(directories) else {
                 throw .tls(
                     "cannot load the system's trust store (\(library.takeFailure().reason)): specify an authority file")
             }
@@ -134,6 +133,19 @@ final class TrustContext: @unchecked Sendable {
         }
     }
 
+    /// Adds `directories`, or OpenSSL's default locations if it is `nil`. Returns whether all of them were added.
+    private func addSystemDirectories(_ directories: [String]?) -> Bool {
+        let success: Int32 = 1
+        if let directories {
+            let results = directories.map { library.SSL_CTX_load_verify_locations(pointer, nil, $0) }
+            return results.allSatisfy { $0 == success }
+        }
+        let directoryResult = library.SSL_CTX_set_default_verify_dir(pointer)
+        // OpenSSL 1.1 lacks this function.
+        let storeResult = library.SSL_CTX_set_default_verify_store?(pointer) ?? success
+        return directoryResult == success && storeResult == success
+    }
+
     /// Makes every certificate in the store a trust anchor, as Java does, even if it is not a root.
     private func trustEveryCertificate() {
         // On the store, this flag would also shorten the chain that OpenSSL builds for the client's own certificate.
@@ -142,8 +154,9 @@ final class TrustContext: @unchecked Sendable {
         library.OPENSSL_sk_sort(library.X509_STORE_get0_objects(store))
     }
 
+    /// Makes OpenSSL call `mayLink` for each issuer that it considers for a chain.
     private func installIssuerCheck() {
-        // A C function cannot capture the library.
+        // A C function cannot capture the library, so each version needs its own function.
         if library.isVersion1 {
             library.X509_STORE_set_check_issued(store) {
                 (try? OpenSSL.version1())?.mayLink($1, to: $2, in: $0) == true ? 1 : 0
