@@ -128,8 +128,12 @@ struct Behavior {
         guard !isV1 else { return error }
         // Database drivers and HTTP clients report a cancellation with errors of their own.
         let isStopped = wasCancelled && (Task.isCancelled || client.isShuttingDown || ServiceShutdown.hasBegun)
-        guard loss != nil || (isStopped && (error as? LockError)?.category != .lost) else { return untyped(error) }
-        if !error.isCancellation, error as? LockError != loss || loss == nil {
+        // A cancellation must not hide the loss of a nested lock.
+        let countsAsCancellation = isStopped && (error as? LockError)?.category != .lost
+        guard loss != nil || countsAsCancellation else { return untyped(error) }
+        // The caller will not see the body's error, so log it unless it only repeats the cancellation or the loss.
+        let repeatsLoss = loss != nil && error as? LockError == loss
+        if !error.isCancellation, !repeatsLoss {
             client.reportLimited(
                 .notice,
                 loss == nil
