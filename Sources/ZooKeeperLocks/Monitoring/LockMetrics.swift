@@ -33,7 +33,7 @@ final class LockMetrics: Sendable {
         guard let backend = client.metricsBackend ?? MetricsBackend.current else { return nil }
         return backend.attachments.value(of: MetricsRegistry.self) { MetricsRegistry(backend) }
             .metrics(
-                of: recipe, named: recipe.isLongRunning ? path.string : name ?? MetricsName.unnamed,
+                of: recipe, named: recipe.isLongRunning ? path.string : (name ?? MetricsName.unnamed),
                 logger: client.configuration.logger)
         #else
         nil
@@ -69,6 +69,8 @@ final class MetricsRegistry: Sendable {
         totals = LockTotals(backend)
     }
 
+    /// Returns the metrics for a name, or the recipe's shared ones once the limit on names is reached. Elections and
+    /// jobs, which are long-running, have a limit of their own.
     fileprivate func metrics(of recipe: RecipeKind, named name: String, logger: Logger) -> LockMetrics {
         state.withLock { state in
             var key = Key(recipe: recipe, name: name)

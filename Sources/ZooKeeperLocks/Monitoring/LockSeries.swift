@@ -89,6 +89,7 @@ struct LockTotals: Sendable {
             waits[outcome] = Timer(
                 label: "zookeeper.lock.wait", dimensions: [("outcome", outcome.rawValue)], factory: factory)
         }
+        // The totals report a call that found the lock held, and did not wait, as a timeout.
         waits[.unavailable] = waits[.timedOut]
         self.waits = waits
     }

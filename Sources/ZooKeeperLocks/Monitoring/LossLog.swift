@@ -45,6 +45,7 @@ final class LossLog: Sendable {
         let group = LossLogLimiter.Group(recipe: loss.recipe, name: loss.name)
         let now = Uptime.now
         let verdict = limiter.withLock { $0.record(LossCause(loss.reason), in: group, at: now) }
+        // The first loss without a warning of its own schedules the summary, which also counts the later ones.
         if verdict == .count(isFirst: true) {
             TimerThread.shared.schedule(at: .now + Self.summaryDelay) { self.logSummary() }
         }

@@ -31,14 +31,16 @@ struct LossLogLimiter {
     private var counted: [Kind: Int] = [:]
 
     mutating func record(_ cause: LossCause, in group: Group, at now: Uptime) -> Verdict {
-        if windowEnd.map({ $0 <= now }) ?? true {
+        let needsNewWindow = windowEnd.map { $0 <= now } ?? true
+        if needsNewWindow {
             windowEnd = now + Self.window
             logged = [:]
             loggedTotal = 0
         }
         guard loggedTotal < Self.limit, logged[group, default: 0] < Self.limitPerGroup else {
-            defer { counted[Kind(recipe: group.recipe, cause: cause), default: 0] += 1 }
-            return .count(isFirst: counted.isEmpty)
+            let isFirstSinceSummary = counted.isEmpty
+            counted[Kind(recipe: group.recipe, cause: cause), default: 0] += 1
+            return .count(isFirst: isFirstSinceSummary)
         }
         logged[group, default: 0] += 1
         loggedTotal += 1

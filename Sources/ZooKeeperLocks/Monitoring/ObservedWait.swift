@@ -80,6 +80,7 @@ final class ObservedWait: Sendable {
         #endif
     }
 
+    /// - Parameter outcome: How the wait ended, or `nil` to remove it from the gauges without counting it.
     private func record(_ outcome: Outcome?, isHandover: Bool) {
         #if MetricsSupport
         guard let (metrics, start, key) = observed else { return }

@@ -24,14 +24,16 @@ extension ZooKeeperClient {
         configuration.logger.enqueue(line.level, line.message, metadata: metadata.adding(context))
     }
 
+    /// Counts one occurrence of `message`, and returns the line to log. Beyond the limit for a window, it has the debug
+    /// level.
     private func limit(_ level: Logger.Level, _ message: StaticString) -> (level: Logger.Level, message: Logger.Message)
     {
         let text = message.description
         let now = Uptime.now
         let limit = LossLogLimiter.limitPerGroup
         let count = attachments.value(of: RepeatedLog.self) { RepeatedLog() }.windows.withLock { windows in
-            var window =
-                windows[text].flatMap { now < $0.end ? $0 : nil } ?? (end: now + LossLogLimiter.window, count: 0)
+            let openWindow = windows[text].flatMap { now < $0.end ? $0 : nil }
+            var window = openWindow ?? (end: now + LossLogLimiter.window, count: 0)
             window.count += 1
             windows[text] = window
             return window.count
