@@ -23,11 +23,13 @@ struct LazyHeap<Element: Comparable & Sendable>: Sendable {
         return elements.first
     }
 
+    /// Replaces the root with the last element, which then sinks until neither child is less than it.
     private mutating func removeFirst() {
         let last = elements.removeLast()
         elements.withUnsafeMutableBufferPointer { heap in
             var index = 0
-            while case var child = 2 * index + 1, child < heap.count {
+            while 2 * index + 1 < heap.count {
+                var child = 2 * index + 1
                 if child + 1 < heap.count, heap[child + 1] < heap[child] { child += 1 }
                 guard heap[child] < last else { break }
                 heap[index] = heap[child]
