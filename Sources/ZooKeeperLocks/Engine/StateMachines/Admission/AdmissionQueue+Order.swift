@@ -6,8 +6,12 @@ extension AdmissionQueue {
         var arrival, moves, group: Int
         var ticket: Ticket
 
+        var level: Int { group % levelCount }
+
         static func < (lhs: Place, rhs: Place) -> Bool { lhs.arrival < rhs.arrival }
     }
+
+    static var levelCount: Int { deepestLevel + 1 }
 
     /// A queued call is either in a line of the lock that it awaits, or in the lines of both its group and its parent.
     struct Lines {
@@ -36,22 +40,34 @@ extension AdmissionQueue {
     /// the parent paths.
     mutating func candidates() -> [Place] {
         var heads = Self.heads(of: &lines.byGroup, calls)
-        let levels = lines.turn % 2 == 1 ? 8 : 1
-        heads.sort { (-($0.group % levels), $0.arrival) < (-($1.group % levels), $1.arrival) }
-        while lines.turn % 16 == 15, removedRule != .rotation, let parent = lines.rotation.first {
-            if let head = lines.byParent[parent]?.first(isCurrent: { [calls] in Self.isCurrent($0, calls) }) {
-                heads.insert(head, at: 0)
-                break
-            }
-            lines.byParent[lines.rotation.removeFirst()] = nil
+        let isTurnOfDeepest = lines.turn % 2 == 1
+        if isTurnOfDeepest {
+            heads.sort { (-$0.level, $0.arrival) < (-$1.level, $1.arrival) }
+        } else {
+            heads.sort { $0.arrival < $1.arrival }
         }
+        let isTurnOfRotation = lines.turn % 16 == 15
+        if isTurnOfRotation, removedRule != .rotation, let head = headOfRotation() { heads.insert(head, at: 0) }
+        // The call that lacks room gets the first chance to use any that has become free.
         if let shortage { heads.insert(shortage.place, at: 0) }
         return heads
+    }
+
+    /// Returns the first call of the parent path that is next in the rotation, and drops the empty lines before it.
+    private mutating func headOfRotation() -> Place? {
+        while let parent = lines.rotation.first {
+            let head = lines.byParent[parent]?.first(isCurrent: { [calls] in Self.isCurrent($0, calls) })
+            if let head { return head }
+            lines.rotation.removeFirst()
+            lines.byParent[parent] = nil
+        }
+        return nil
     }
 
     /// Puts a queued call in the line of `lock`, or else among the candidates.
     mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, wakesNext: Bool = true) {
         guard let call = calls[ticket] else { return }
+        // Counting the move invalidates the earlier places of the call, so they need not be removed from their lines.
         calls.change(ticket) {
             $0.moves += 1
             $0.awaitedLock = lock ?? $0.awaitedLock
@@ -60,9 +76,11 @@ extension AdmissionQueue {
         if let lock {
             lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place)
         } else {
+            // A late call stays out of the rotation, because that would let it pass older calls again.
             lines.addCandidate(place, parent: call.isLate ? nil : call.parentLine)
         }
         if shortage?.place.ticket == ticket { shortage = nil }
+        // The call has left the line of its previous lock, so the next call in that line may be able to proceed.
         if wakesNext, let previous = call.awaitedLock, previous != lock { wake(previous) }
     }
 
@@ -113,7 +131,7 @@ extension AdmissionQueue {
 
 extension AdmissionQueue.Call {
     /// Calls of one level and of similar size form a group, so that one without room hides none that would easily fit.
-    var group: Int { (demand.waits ? demand.bytes.leadingZeroBitCount : 0) * 8 + level }
+    var group: Int { (demand.waits ? demand.bytes.leadingZeroBitCount : 0) * AdmissionQueue.levelCount + level }
 
     var parentLine: Int { (demand.parentHash ?? (demand.path.parent ?? .root).hashValue) &+ level }
 }

@@ -21,17 +21,21 @@ extension AdmissionQueue {
 
     private var neededBytes: Int { shortage.flatMap { calls[$0.place.ticket]?.demand.bytes } ?? 0 }
 
-    /// Returns `nil` if no call is queued, this one never was, and no contender of this session was ahead of it.
+    /// Returns what has delayed a call in the client. The result is `nil` if no call is queued, this one never was, and
+    /// no contender of this session was ahead of it.
     func delay(of ticket: Ticket, _ conditions: AdmissionConditions) -> AdmissionDelay? {
         guard let call = calls[ticket] else { return nil }
         var ahead = call.contendersAhead
         if call.stage == .queued {
             let lock = call.awaitedLock.flatMap { locks[$0] }
+            // During a shortage, one waiter can be enough to keep a call here, so the lock is the cause only if it has
+            // more.
             if let lock, shortage == nil || lock.waiters > 1 {
                 // Readers and requests for permits also wait for a long queue of contenders that do not block them.
                 let isBusy = call.demand.kind == .exclusive || max(ahead, contenders(aheadOf: call)) > 0
                 return isBusy ? .contenders(max(1, lock.count)) : .backlog
             }
+            // While the window is full, the shortage is the cause only for the call that lacks room.
             if let shortage, window.hasRoom || shortage.place.ticket == ticket {
                 let problem = "the timeout expired while the call waited for room, and the first waiting call needs "
                 return .noRoom(noRoomFailure(problem + "\(neededBytes) bytes", conditions))
@@ -42,7 +46,7 @@ extension AdmissionQueue {
             ahead = max(ahead, contenders(aheadOf: call))
         }
         if ahead > 0 { return .contenders(ahead) }
-        let hasBacklog = call.arrival != 0 || queuedCount > 0
+        let hasBacklog = call.wasQueued || queuedCount > 0
         return hasBacklog ? .backlog : nil
     }
 

@@ -10,42 +10,62 @@ extension AdmissionQueue {
 
     enum Obstacle: Hashable { case noRoom, lock(Int) }
 
+    /// Returns what keeps the call in the client, or `nil` if it may enter.
     mutating func obstacle(for call: Call, _ conditions: AdmissionConditions) -> Obstacle? {
-        let hasRoom = hasRoom(for: call, conditions)
+        let fits = hasRoom(for: call, conditions)
         // A shortage is examined after every release, which must not visit all locks of a large call.
-        if hasRoom || shortage == nil, call.demand.waits, !call.demand.caller.holdsRequestedLock,
+        let examinesLocks = fits || shortage == nil
+        // If the caller holds a share of the lock, only the servers' queue can show whether it would deadlock.
+        if examinesLocks, call.demand.waits, !call.demand.caller.holdsRequestedLock,
             let lock = call.demand.locks.first(where: { mustAwait($0, call, conditions) })
         {
             return .lock(lock)
         }
-        return hasRoom ? nil : .noRoom
+        return fits ? nil : .noRoom
     }
 
-    /// A call that would wait for a *busy* lock anyway stays in the client if other calls need what it would take.
+    /// Returns whether the call must stay in the client for the lock `id`. A call that would wait for a *busy* lock
+    /// anyway stays if other calls need what it would take.
     private mutating func mustAwait(_ id: Int, _ call: Call, _ conditions: AdmissionConditions) -> Bool {
         let lock = locks[id] ?? Contenders()
         let isBusy = call.demand.kind == .exclusive ? lock.count > 0 : lock.exclusive + lock.waiters > 0
+        // Keep the order of the calls that await this lock in the client. A call passes one only if the lock is not
+        // busy for it, it belongs to another group, and it would not prolong the wait of a writer.
         for head in heads(awaiting: id) where head.arrival < call.arrival && removedRule != .lockOrder {
             let isWriter = calls[head.ticket]?.demand.kind == .exclusive
             if isBusy || head.group == call.group || (isWriter && lock.count > 0) { return true }
         }
         guard isBusy, removedRule != .busyLocks else { return false }
-        // The holder may need the reserve.
+        // A nested call must not take the reserve only to wait, because the lock's holder may need it.
         if call.level > 0, room(after: call.demand.bytes, conditions.countedBytes) < reserve(atLevel: 0) { return true }
         // A multi-lock waits for only one of its queues to shorten, because they may never all be short at once.
         guard lock.waiters > 0, id == (call.awaitedLock ?? id), removedRule != .waiterLimit else { return false }
-        // A waiter sets up to three watches. Holders can do without theirs, so 1/16 is always left to waiters.
-        let lacksWatches =
-            conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
-            && 3 * waitingBytes >= Session.watchBudget / 16
-        if lacksWatches || call.demand.sharesResult || waitingBytes >= limit / 2 || overtakesShortage(call) {
-            return true
-        }
+        return hasEnoughWaiters(lock, for: call, conditions)
+    }
+
+    /// Returns whether `call` should not join the waiters that the session already has in the queue of a busy lock.
+    private func hasEnoughWaiters(_ lock: Contenders, for call: Call, _ conditions: AdmissionConditions) -> Bool {
+        if lacksWatchesForWaiters(conditions) { return true }
+        // Such a call usually ends with another holder's result, so one waiter in the queue is enough.
+        if call.demand.sharesResult { return true }
+        let isRoomScarce = waitingBytes >= limit / 2 || overtakesShortage(call)
+        if isRoomScarce { return true }
+        // Every entry lists its queue, so a long one that is known to be contended is refilled in batches.
         if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.exclusive + lock.blocked > 0 {
             return true
         }
-        // Eight waiters keep a lock in use. More would only lengthen every listing, and then expire in the queue.
-        return lock.waiters >= 8 && call.demand.timeout.map { $0.length < (lock.expiredTimeout ?? .zero) * 2 } == true
+        // Eight waiters keep a lock in use. More would only lengthen every listing, and then expire in the queue,
+        // unless they have at least twice the timeout of the call that has expired there.
+        guard lock.waiters >= 8, let timeout = call.demand.timeout else { return false }
+        return timeout.length < (lock.expiredTimeout ?? .zero) * 2
+    }
+
+    /// Returns whether the watches would take 85% of their budget once the entering calls have set theirs. Holders can
+    /// do without their watches, so 1/16 of the budget is always left to waiters.
+    private func lacksWatchesForWaiters(_ conditions: AdmissionConditions) -> Bool {
+        let maximumWatchesPerWaiter = 3
+        return conditions.watchedBytes + maximumWatchesPerWaiter * enteringBytes >= Session.watchBudget / 100 * 85
+            && maximumWatchesPerWaiter * waitingBytes >= Session.watchBudget / 16
     }
 
     /// Returns the room that calls at this level leave free for more deeply nested ones.
@@ -55,25 +75,37 @@ extension AdmissionQueue {
 
     func room(after bytes: Int, _ countedBytes: Int) -> Int { limit - countedBytes - reservedBytes - bytes }
 
-    /// Calls that pass a shortage may hold a quarter of the reserve. Other outer calls ignore them, and so never wait
-    /// for a call that has passed them.
+    /// Returns whether the call's znodes fit. Each level of nesting normally leaves a reserve for the deeper ones.
     private func hasRoom(for call: Call, _ conditions: AdmissionConditions) -> Bool {
         let free = room(after: call.demand.bytes, conditions.countedBytes)
-        // Outer calls also get that much if nested calls fill the session, as those of a leader can.
+        let isOuter = call.level == 0
+
+        // Outer calls get a quarter of the reserve even if nested calls fill the session, as those of a leader can.
         let outerBytes = bytesByLevel[0] + conditions.countedBytes + call.demand.bytes
-        if call.level == 0, outerBytes <= limit / 64, free >= limit / 64, bytesByLevel[1] > 0 { return true }
-        if overtakesShortage(call), passedBytes + call.demand.bytes > (shortage?.allowance ?? 0) { return false }
-        let ignored = call.level == 0 && !overtakesShortage(call) ? passedBytes : 0
-        if free + ignored >= reserve(atLevel: call.level) { return free >= 0 }
-        // One call at a time may exceed the share of its level, which may be too small for it.
-        let batches = call.demand.kind == .claim && call.level == 0 ? conditions.countedBytes : 0
-        return free >= 0 && bytesByLevel[call.level...].reduce(batches, +) <= ignored
+        if isOuter, outerBytes <= quarterOfReserve, free >= quarterOfReserve, bytesByLevel[1] > 0 { return true }
+
+        // The calls that pass a shortage share its allowance, which is at most a quarter of the reserve. Other outer
+        // calls ignore their bytes, and so never wait for a call that has passed them.
+        let isPassing = overtakesShortage(call)
+        if isPassing, passedBytes + call.demand.bytes > (shortage?.allowance ?? 0) { return false }
+        let ignoredBytes = isOuter && !isPassing ? passedBytes : 0
+        let leavesReserve = free + ignoredBytes >= reserve(atLevel: call.level)
+        if leavesReserve { return free >= 0 }
+
+        // One call at a time may exceed the share of its level, which may be too small for it. For an outer claim, the
+        // znodes of earlier batches count as other calls, although they no longer have a reservation.
+        let batchBytes = call.demand.kind == .claim && isOuter ? conditions.countedBytes : 0
+        return free >= 0 && bytesByLevel[call.level...].reduce(batchBytes, +) <= ignoredBytes
     }
+
+    /// A quarter of the room that outer calls leave free for nested ones.
+    private var quarterOfReserve: Int { limit / 64 }
 
     /// A nested call that fits its share will get room soon, so only deeper calls may pass it.
     func shortage(of call: Call, at place: Place) -> Shortage {
         let level = call.demand.bytes <= reserve(atLevel: call.level) ? call.level : 0
-        return (place, level, level > 0 ? 0 : min(limit / 64, limit - call.demand.bytes - call.demand.caller.heldBytes))
+        let allowance = level > 0 ? 0 : min(quarterOfReserve, limit - call.demand.bytes - call.demand.caller.heldBytes)
+        return (place, level, allowance)
     }
 
     func overtakesShortage(_ call: Call) -> Bool {

@@ -35,6 +35,8 @@ struct AdmissionQueue<Waiter> {
         var drawnBytes = 0
 
         var level: Int { min(demand.caller.depth, deepestLevel) }
+        /// Only a call that is queued gets an arrival number.
+        var wasQueued: Bool { arrival != 0 }
     }
 
     /// The session's admitted calls for one lock. `waiters` includes those that are still entering.
@@ -63,7 +65,7 @@ struct AdmissionQueue<Waiter> {
     var shortage: Shortage?
     var locks: [Int: Contenders] = [:]
     var window = EntryWindow()
-    /// How long the latest entry took. It is limited, because an outage or a large claim says little about the next.
+    /// How long the latest entry took, up to a limit.
     var entryDuration = Duration.zero
     /// How long a task most recently waited for a thread.
     var schedulingDelay = Duration.zero
@@ -103,6 +105,7 @@ struct AdmissionQueue<Waiter> {
         lastNumber += 1
         queuedCount += 1
         call.contendersAhead = contenders(aheadOf: call)
+        // The offset sorts the calls that go first ahead of all others, and keeps their own order.
         call.arrival = lastNumber + (call.demand.goesFirst ? .min : 0)
         let arrival = call.arrival
         let group = call.group
@@ -120,14 +123,17 @@ struct AdmissionQueue<Waiter> {
             guard var call = calls[ticket], let waiter = call.waiter else { continue }
             switch obstacle(for: call, conditions) {
             case .noRoom where call.demand.waits:
+                // The first call that lacks room limits how far the later ones may pass it.
                 if shortage == nil { shortage = shortage(of: call, at: place) }
                 continue
             case .noRoom:
-                return remove(ticket, conditions).map { ($0, .noRoom) }
+                let rejected = remove(ticket, conditions)
+                return rejected.map { ($0, .noRoom) }
             case .lock(let lock):
                 move(ticket, toLineOf: lock)
                 return (waiter, .queued)
             case nil where isLate(call, conditions):
+                // The call would probably expire before its grant, so calls with more time left go first.
                 requeueAsLate(ticket)
                 return (waiter, .queued)
             case nil:
@@ -201,48 +207,60 @@ struct AdmissionQueue<Waiter> {
         let old = call.stage
         let bytes = call.demand.bytes
         let timeout = call.demand.timeout
+        /// Returns how the number of admitted calls in the stages up to `last` changes, which is by -1, 0 or 1.
         func change(upTo last: Stage) -> Int {
             let newCount = stage <= last ? 1 : 0
             let oldCount = old != .queued && old <= last ? 1 : 0
             return newCount - oldCount
         }
-        let entering = change(upTo: .entering)
-        let waiting = change(upTo: .waiting)
-        let admitted = change(upTo: .settled)
+        let enteringChange = change(upTo: .entering)
+        let waitingChange = change(upTo: .waiting)
+        let admittedChange = change(upTo: .settled)
         call.stage = stage
-        reservedBytes += admitted * (bytes - call.drawnBytes)
-        bytesByLevel[call.level] += admitted * bytes
-        if entering > 0 { window.begin(weight: call.demand.weight) }
-        if entering < 0 {
+        reservedBytes += admittedChange * (bytes - call.drawnBytes)
+        bytesByLevel[call.level] += admittedChange * bytes
+        if enteringChange > 0 { window.begin(weight: call.demand.weight) }
+        if enteringChange < 0 {
             window.end(weight: call.demand.weight, timeout: timeout?.length, hasBacklog: hasBacklog, conditions)
+            // The duration is limited, because an outage or a large claim says little about the next entry.
             if queuedCount > 0 { entryDuration = min(conditions.now - call.since, .milliseconds(500)) }
         }
+        // The remaining counts concern waiting for a lock, which a claim never does.
         guard call.demand.kind != .claim else { return }
-        enteringBytes += entering * bytes
-        waitingBytes += waiting * bytes
+        enteringBytes += enteringChange * bytes
+        waitingBytes += waitingChange * bytes
         let isExclusive = call.demand.kind == .exclusive
         let avoidsLongQueue = call.demand.avoidsLongQueue
-        let expired = timeout.flatMap { waiting < 0 && $0.end <= conditions.now ? $0.length : nil }
+        let stopsWaiting = waitingChange < 0
+        let expiredTimeout = timeout.flatMap { stopsWaiting && $0.end <= conditions.now ? $0.length : nil }
         let longQueueLength = longQueueLength
-        func update(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
+        /// Updates the counts of one lock, and returns whether its queue is short enough for the calls in its line.
+        ///
+        /// - Parameter hasLine: Whether calls are waiting in the client for this lock.
+        func updateCounts(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
             var lock = entry ?? Contenders()
-            lock.count += admitted
-            lock.waiters += waiting
-            lock.blocked += waiting - entering
-            if isExclusive { lock.exclusive += admitted }
+            lock.count += admittedChange
+            lock.waiters += waitingChange
+            lock.blocked += waitingChange - enteringChange
+            if isExclusive { lock.exclusive += admittedChange }
             // A queue that the calls keep from growing counts as long until half of it has left.
             let isLong = lock.waiters >= longQueueLength / (avoidsLongQueue && hasLine ? 2 : 1)
+            // A timeout that has expired in a long queue keeps similar calls out, until the queue is short and the line
+            // is empty.
             if isLong {
-                lock.expiredTimeout = expired ?? lock.expiredTimeout
+                lock.expiredTimeout = expiredTimeout ?? lock.expiredTimeout
             } else if !hasLine {
                 lock.expiredTimeout = nil
             }
-            entry = lock.count > 0 || lock.expiredTimeout != nil ? lock : nil
+            let isNeeded = lock.count > 0 || lock.expiredTimeout != nil
+            entry = isNeeded ? lock : nil
             return hasLine && !isLong
         }
         call.demand.locks.forEach { lock in
             let hasLine = lines.byLock[lock] != nil
-            if update(&locks[lock], hasLine: hasLine), entering <= 0 { wake(lock) }
+            let mayAdmitMore = updateCounts(&locks[lock], hasLine: hasLine)
+            // A call that has only just been admitted frees nothing for the others.
+            if mayAdmitMore, enteringChange <= 0 { wake(lock) }
         }
     }
 }

@@ -2,8 +2,7 @@
 ///
 /// A server handles a session's requests in order, so a heartbeat waits behind every entry in flight. The window
 /// therefore follows the latency of writes, as TCP Vegas follows the round-trip time. It grows while writes take little
-/// longer than the fastest one did, and shrinks when they queue for more than 1/48 of the session timeout or 1/8
-/// of a call's timeout.
+/// longer than the fastest one did, and shrinks when they queue for too long.
 struct EntryWindow {
     static let minimumSize = 8.0
     static let initialSize = 64.0
@@ -20,7 +19,7 @@ struct EntryWindow {
 
     mutating func begin(weight: Int) { inFlight += weight }
 
-    /// Records that an entry has ended.
+    /// Records that an entry has ended, and adapts the size of the window to the latency of writes.
     ///
     /// - Parameters:
     ///   - timeout: The timeout of the call.
@@ -29,22 +28,27 @@ struct EntryWindow {
         inFlight -= weight
         // The next burst may find slower servers than the last one did.
         if inFlight == 0, !hasBacklog { size = min(size, Self.initialSize) }
-        guard let latency = conditions.writeLatency, hasBacklog || size != Self.initialSize || baseline == nil else {
-            return
-        }
-        let baseline = min(self.baseline ?? latency, latency)
-        self.baseline = baseline
-        let load = (latency - baseline) * 48
+        guard let latency = conditions.writeLatency else { return }
+        // Once the baseline is known, only a backlog moves the window away from its initial size.
+        guard hasBacklog || size != Self.initialSize || baseline == nil else { return }
+        let fastest = min(baseline ?? latency, latency)
+        baseline = fastest
+
+        // Writes may queue for 1/48 of the session timeout, and for 1/8 (or 6/48) of the call's timeout.
+        let load = (latency - fastest) * 48
         let step = min(Double(weight), size)
         let limit = min(conditions.sessionTimeout, timeout.map { $0 * 6 } ?? conditions.sessionTimeout)
         if load > limit {
             size = max(Self.minimumSize, size - step / 2)
-            // So few entries cannot be the cause, and sending fewer would only reduce the throughput.
+            // So few entries cannot be the cause, and sending fewer would only reduce the throughput. Accept the
+            // latency as the new baseline, up to 1/16 of the session timeout.
             if Double(inFlight) < Self.minimumSize {
-                self.baseline = max(baseline, min(latency, conditions.sessionTimeout / 16))
+                baseline = max(fastest, min(latency, conditions.sessionTimeout / 16))
             }
         } else {
-            let growth = load * 4 < limit ? step : step / 8
+            let isFarBelowLimit = load * 4 < limit
+            let growth = isFarBelowLimit ? step : step / 8
+            // Without a backlog, the window only recovers its initial size.
             size = min(size + growth, hasBacklog ? Self.maximumSize : max(size, Self.initialSize))
         }
     }

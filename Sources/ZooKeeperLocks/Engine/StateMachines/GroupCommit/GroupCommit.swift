@@ -49,8 +49,7 @@ struct GroupCommit<Context: Sendable>: Sendable {
     /// The fingerprints of the open group's paths. Searching them is much cheaper than hashing a path.
     private var openFingerprints: [UInt64] = []
     private var openSize = 0
-    /// The number of writes to send separately after the next failed transaction. It doubles with each failure and is
-    /// halved by each success, so a workload in which most transactions fail costs about as much as separate requests.
+    /// The number of writes to send separately after the next failed transaction.
     private var penalty = 0
     private var writesToSendAlone = 0
 
@@ -60,7 +59,9 @@ struct GroupCommit<Context: Sendable>: Sendable {
     }
 
     mutating func add(_ member: Member) -> Admission {
-        if open.isEmpty, inFlight < window || writesToSendAlone > 0 {
+        let avoidsGroups = writesToSendAlone > 0
+        // A write must not overtake those in the open group.
+        if open.isEmpty, inFlight < window || avoidsGroups {
             writesToSendAlone = max(0, writesToSendAlone - 1)
             inFlight += 1
             return .sendAlone
@@ -69,12 +70,13 @@ struct GroupCommit<Context: Sendable>: Sendable {
         // All znodes that one transaction creates have the same fencing token, so they must belong to different locks.
         let repeatsPath = hasOpenWrite(to: member.write.path) && !injectedBugs.groupsWritesToOneQueue
         let isFull = repeatsPath || open.count == Self.maximumMembers || openSize + size > Self.maximumSize
-        let full = isFull ? closeGroup() : nil
+        var closedGroup: [Member]?
+        if isFull { closedGroup = closeGroup() }
         if open.isEmpty { open.reserveCapacity(Self.typicalMembers) }
         openFingerprints.append(member.write.path.fingerprint)
         open.append(member)
         openSize += size
-        return full.map { .send($0) } ?? .wait
+        return closedGroup.map { .send($0) } ?? .wait
     }
 
     /// Returns the open group if it writes to this queue. Send it before a write to the same queue that bypasses the
@@ -116,7 +118,9 @@ struct GroupCommit<Context: Sendable>: Sendable {
         case .failure(let failure) where injectedBugs.reportsFailureToAllMembers:
             resolution = .failed(failure)
         case .failure:
-            // Nothing was executed, and the error concerns at most one member.
+            // Nothing was executed, and the error concerns at most one member. The next writes are sent alone too.
+            // Their number doubles with each failure and is halved by each success, so a workload in which most
+            // transactions fail costs about as much as separate requests.
             penalty = min(max(2 * penalty, writes.count), Self.maximumPenalty)
             writesToSendAlone = penalty
             inFlight += writes.count

@@ -48,8 +48,12 @@ final class QueueWrite: Sendable {
             createsPath = false
         }
         self.protection = createsPath ? .asFirstChild : protection
+        // The znode and its path take one operation each, and every placeholder is created and deleted.
         operationCount = (createsPath ? 2 : 1) + 2 * self.protection.placeholderCount
     }
+
+    /// Whether the write is an entry with a ``ReplayProtection``, which includes every entry that creates its path.
+    private var hasPlaceholder: Bool { operationCount > 1 }
 
     /// An upper bound for the number of bytes that this write adds to a transaction, not counting a chroot.
     var size: Int {
@@ -64,7 +68,7 @@ final class QueueWrite: Sendable {
     /// The request that performs only this write.
     var request: Request {
         switch kind {
-        case .enter(let prefix, let record, let acl, _) where operationCount == 1:
+        case .enter(let prefix, let record, let acl, _) where !hasPlaceholder:
             .create(path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
         case .enter: Self.transaction([self])
         case .leave(let node): .delete(node, version: nil)
@@ -78,8 +82,9 @@ final class QueueWrite: Sendable {
     /// temporary znode. No other client ever sees either.
     static func transaction(_ writes: [QueueWrite], temporaryName: String = "_t_") -> Request {
         var operations: [Transaction.Operation] = []
-        operations.reserveCapacity(writes.reduce(3) { $0 + $1.operationCount })
-        let host = writes.first(where: \.isEntry)
+        let temporaryOperationCount = 3
+        operations.reserveCapacity(writes.reduce(temporaryOperationCount) { $0 + $1.operationCount })
+        let firstEntry = writes.first(where: \.isEntry)
         for write in writes {
             switch write.kind {
             case .enter(let prefix, let record, let acl, let createsPath):
@@ -88,13 +93,13 @@ final class QueueWrite: Sendable {
                     operations.append(.create(write.path, data: ParentData.empty, mode: .persistent, acl: acl))
                 }
                 let (node, mode) = write.protection.prepare(
-                    prefix, in: write.path, createsPath: createsPath, readsZxid: write === host, &operations)
+                    prefix, in: write.path, createsPath: createsPath, readsZxid: write === firstEntry, &operations)
                 operations.append(.create(node, data: record, mode: mode, acl: acl))
             case .leave(let node): operations.append(.delete(node, version: nil))
             }
         }
-        if let host, host.operationCount == 1 {
-            let temporary = host.path.appending(unchecked: temporaryName)
+        if let firstEntry, !firstEntry.hasPlaceholder {
+            let temporary = firstEntry.path.appending(unchecked: temporaryName)
             operations.append(.create(temporary, data: [], mode: .ephemeral, acl: .sharedOpen))
             operations.append(.set(temporary, data: [], version: nil))
             operations.append(.delete(temporary, version: nil))
@@ -137,18 +142,19 @@ final class QueueWrite: Sendable {
     /// Interprets the response to ``transaction(_:)``, or returns `nil` if the response does not match it.
     static func outcomes(of writes: [QueueWrite], _ reply: Reply) -> [Outcome]? {
         guard case .committed(let results) = reply else { return nil }
+        // The index after the results of the writes so far.
         var end = 0
         var zxid = Int64?.none
+        // If the transaction has a temporary znode, it ends with the `set` and the `delete` of that znode.
         if case .set(let stat)? = results.dropLast().last { zxid = stat.mzxid }
         var outcomes: [Outcome] = []
         outcomes.reserveCapacity(writes.count)
         var isFirstEntry = true
         for write in writes {
-            if isFirstEntry, write.operationCount > 1 {
-                // The write follows the creation of the first placeholder.
-                guard case .set(let stat)? = results.dropFirst(end + (write.createsPath ? 2 : 1)).first else {
-                    return nil
-                }
+            if isFirstEntry, write.hasPlaceholder {
+                // An additional `set` follows the creation of the path, if any, and of the first placeholder.
+                let createsBeforeSet = write.createsPath ? 2 : 1
+                guard case .set(let stat)? = results.dropFirst(end + createsBeforeSet).first else { return nil }
                 end += 1
                 zxid = stat.mzxid
             }
@@ -158,9 +164,12 @@ final class QueueWrite: Sendable {
                 outcomes.append(Outcome())
                 continue
             }
+            // An entry's last operation creates the contender's znode.
             guard case .created(let node) = results[end - 1], let zxid else { return nil }
             let own = QueueMachine.OwnNode(name: node.nameString, czxid: zxid)
-            let skips = isFirstEntry && (write.operationCount == 1 || write.protection == .asFirstChild)
+            // The temporary znode uses up the next number, and so does a first child, whose placeholder has taken the
+            // number 0.
+            let skips = isFirstEntry && (!write.hasPlaceholder || write.protection == .asFirstChild)
             outcomes.append(Outcome(response: .created(own), node: node, skipsSequenceNumber: skips))
             isFirstEntry = false
         }
@@ -181,6 +190,7 @@ struct JointEntry: Sendable {
         protections: [ReplayProtection] = []
     ) {
         self.createsPaths = createsPaths
+        // The start of the prefix has enough of the contender's UUID to make the name unique.
         temporaryName = "_t_" + prefix.prefix(36)
         let kind = QueueWrite.Kind.enter(prefix: prefix, record: record, acl: acl, createsPath: createsPaths)
         writes = paths.enumerated().map {
@@ -201,22 +211,28 @@ struct JointEntry: Sendable {
 
     /// Interprets the response to ``request``. The `failedOperation` of a failure is the index of a queue.
     func outcomes(of result: RequestResult) -> Result<[QueueWrite.Outcome], RequestFailure> {
-        // The next attempt also works if the client may use the paths, but not create them.
+        // The next attempt leaves the paths out of its transaction. It therefore works if one of them exists, and also
+        // if the client may use the paths but not create them.
         if createsPaths, case .failure(let failure) = result, [.nodeExists, .notAuthorized].contains(failure.code) {
             return .failure(.wrongPrediction)
         }
         guard writes.count > 1 else { return writes[0].outcome(of: result).map { [$0] } }
-        return result.mapError { failure in
-            let operation = request.operation(at: failure.failedOperation)
-            let failedQueue = writes.firstIndex { write in
-                write.path == operation?.path.parent || (createsPaths && write.path == operation?.path)
-            }
-            let queue = failedQueue ?? 0
-            var failure = writes[queue].explain(failure, of: operation)
-            if failure != .wrongPrediction, failure != .deniedPlaceholder { failure.failedOperation = queue }
-            return failure
+        return result.mapError { attributeToQueue($0) }
+            .flatMap { QueueWrite.outcomes(of: writes, $0).map { .success($0) } ?? .failure(.unexpectedReply) }
+    }
+
+    /// Interprets the failure of the transaction, and replaces the index of its operation with that of the queue.
+    private func attributeToQueue(_ failure: RequestFailure) -> RequestFailure {
+        let operation = request.operation(at: failure.failedOperation)
+        let failedQueue = writes.firstIndex { write in
+            write.path == operation?.path.parent || (createsPaths && write.path == operation?.path)
         }
-        .flatMap { QueueWrite.outcomes(of: writes, $0).map { .success($0) } ?? .failure(.unexpectedReply) }
+        // A failure of the whole request, such as a lost connection, is attributed to the first queue.
+        let queue = failedQueue ?? 0
+        var explained = writes[queue].explain(failure, of: operation)
+        // These two failures are recognized by equality, so they must stay unchanged.
+        if explained != .wrongPrediction, explained != .deniedPlaceholder { explained.failedOperation = queue }
+        return explained
     }
 }
 

@@ -105,14 +105,18 @@ struct KeyTable: Sendable {
         let spare = free.last ?? KeyID(index: keys.count)
         guard let id = ids.updateValue(spare, forKey: hash) else {
             let key = Key(path: path, hash: hash, contenders: 1)
-            if free.popLast() == nil { keys.append(key) } else { keys[spare.index] = key }
+            let reusedID = free.popLast()
+            if reusedID == nil { keys.append(key) } else { keys[spare.index] = key }
             return (spare, false)
         }
+        // The key is known after all, so restore its ID.
         ids[hash] = id
         let key = keys[id.index]
         keys[id.index].contenders += 1
         let isKept = key.keptUntil != nil && !key.foundNewPath
         if key.contenders > 0 { return (id, true) }
+        // An unused path still exists unless this session is deleting it, or another session that uses the key has done
+        // so. The latter is unlikely while the path is kept because the key has had waiters.
         return (id, key.cleanupsInFlight == 0 && (isKept || !contended.contains(path)))
     }
 
@@ -147,17 +151,22 @@ struct KeyTable: Sendable {
     }
 
     /// Records that a contender has left the queue.
+    ///
+    /// - Parameter now: The current time, or `nil` not to keep the path.
     mutating func leave(_ id: KeyID, hasWaited: Bool, at now: @autoclosure () -> Uptime? = nil) -> Departure {
         keys[id.index].contenders -= 1
         if hasWaited {
+            // Other contenders have used the path. They may still be in its queue, or have written to its data.
             keys[id.index].needsInspection = true
             keys[id.index].foundNewPath = false
         }
+        // Waiters have no replay protection, so once a key has had one, each use postpones the deletion of its path.
         if hasWaited || keys[id.index].keptUntil != nil { keys[id.index].keptUntil = now().map { $0 + Self.retention } }
         guard keys[id.index].contenders == 0, !keys[id.index].isListedAsUnused else { return .nothing }
         keys[id.index].isListedAsUnused = true
         unused.append(id)
         if unused.count >= Self.maximumUnusedPaths { return .cleanUp }
+        // The first unused path schedules a cleanup, which also covers the later ones.
         return unused.count == 1 ? .scheduleCleanup : .nothing
     }
 
@@ -184,12 +193,14 @@ struct KeyTable: Sendable {
                 cleanup.deletions.append(path)
             }
             keys[id.index].cleanupsInFlight += 1
+            // If the key is used again, its path may no longer be the one that this session created.
             keys[id.index].needsInspection = true
         }
         unused.removeAll(keepingCapacity: true)
         return cleanup
     }
 
+    /// Records that the cleanup of a path has ended, and forgets its key unless that has been used again.
     mutating func completeCleanup(_ unused: UnusedPath, foundContender: Bool = false) {
         if foundContender { recordContention(unused.path) }
         let index = unused.id.index
@@ -198,6 +209,7 @@ struct KeyTable: Sendable {
             return
         }
         _ = ids.removeValue(forKey: keys[index].hash)
+        // Free the memory of the path while the element awaits its reuse.
         keys[index].path = .root
         free.append(unused.id)
     }
@@ -219,13 +231,16 @@ struct KeyTable: Sendable {
         var abandoned: [UnusedPath] = []
     }
 
+    /// Returns what to do with each path after their ``deletion(of:)`` has failed.
     static func retry(ofDeleting paths: [UnusedPath], after failure: RequestFailure) -> Retry {
+        // The request may have been executed, so the state of every path is unknown.
         if failure.code == .connectionLost { return Retry(inspections: paths) }
-        guard let index = paths.count == 1 ? 0 : failure.failedOperation, paths.indices.contains(index) else {
-            return Retry(abandoned: paths)
-        }
+        // A single path is deleted without a transaction, so its failure names no operation.
+        let failedIndex = paths.count == 1 ? 0 : failure.failedOperation
+        guard let index = failedIndex, paths.indices.contains(index) else { return Retry(abandoned: paths) }
         // The earlier paths have passed the servers' checks, so keep them apart from the later ones, which may fail too.
         var retry = Retry(deletions: [Array(paths[..<index]), Array(paths[(index + 1)...])].filter { !$0.isEmpty })
+        // If a holder has only recorded itself in the data, an inspection finds that the path can still be deleted.
         if failure.code == .badVersion { retry.inspections = [paths[index]] } else { retry.abandoned = [paths[index]] }
         return retry
     }

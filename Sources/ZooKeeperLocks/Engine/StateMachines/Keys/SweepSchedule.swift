@@ -13,8 +13,9 @@ struct SweepSchedule: Sendable {
     mutating func begin(_ parent: NodePath, at now: Uptime, sessionTimeout: @autoclosure () -> Duration) -> Bool {
         let known = parents[parent]
         if let known, now < known.next { return false }
-        // Forget keyed locks that are no longer used. Doing so only at these sizes keeps the average cost constant.
-        if known == nil, parents.count.nonzeroBitCount == 1 {
+        // Forget keyed locks that are no longer used. Doing so only at powers of two keeps the average cost constant.
+        let isCountPowerOfTwo = parents.count.nonzeroBitCount == 1
+        if known == nil, isCountPowerOfTwo {
             for (path, entry) in parents.entries where entry.next + entry.interval <= now { parents[path] = nil }
         }
         let interval = known?.interval ?? sessionTimeout()

@@ -25,7 +25,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         case flush
         case list(NodePath)
         case delete(Removal)
-        /// A server checks the permission to delete first, so a denial does not show that the znode exists.
+        /// Follows a delete that was denied.
         case exists(Removal)
 
         var request: Request {
@@ -83,8 +83,11 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     private var retries: [Removal] = []
     private var hasTimer = false
     private var hasOverflowed = false
-    private var end: RequestFailure?
+    /// The failure of every delete once the session has ended.
+    private var sessionEnd: RequestFailure?
     private var actions: [Action] = []
+
+    private var isSessionAlive: Bool { sessionEnd == nil }
 
     /// Limits the concurrent listings and retries of orphans. Even a full history is searched in 128 round trips.
     private static var maximumBurst: Int { 128 }
@@ -94,11 +97,13 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     mutating func handle(_ event: Event) -> [Action] {
         switch event {
         case .abandoned(let path, let context, let deletes):
-            if end == nil { remember(path, context, deletes) }
+            if isSessionAlive { remember(path, context, deletes) }
             search()
         case .discarded(let node, let context): remove(node, context)
         case .connected:
             retryDeletes()
+            // An abandoned request may have been executed since the last search, so each connection searches all
+            // parents.
             due = Set(requests.keys)
             search()
         case .timerFired:
@@ -106,23 +111,27 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
             search()
             retryOrphans()
         case .paused: retryDeletes()
-        case .response(.flush, let result): searched(nil, result)
-        case .response(.list(let parent), let result): searched(parent, result)
-        case .response(.delete(let removal), .failure(let failure)) where failure.code == .notAuthorized && end == nil:
+        case .response(.flush, let result): flushed(result)
+        case .response(.list(let parent), let result): listed(parent, result)
+        case .response(.delete(let removal), .failure(let failure))
+        where failure.code == .notAuthorized && isSessionAlive:
+            // A server checks the permission to delete first, so a denial does not show that the znode exists.
             actions.append(.send(.exists(removal)))
         case .response(.exists(let removal), .success): deleted(removal, .failure(RequestFailure(.notAuthorized)))
         case .response(.delete(let removal), let result), .response(.exists(let removal), let result):
             deleted(removal, result.map { _ in })
         case .sessionEnded(let code):
-            end = RequestFailure(code)
+            sessionEnd = RequestFailure(code)
             requests = [:]
             history = []
             due = []
             unlisted = []
             orphans = [:]
+            // This only reports the end of the session to the callers that await a delete.
             retryDeletes()
         }
-        if !requests.isEmpty || !orphans.isEmpty, !hasTimer {
+        let hasPeriodicWork = !requests.isEmpty || !orphans.isEmpty
+        if hasPeriodicWork, !hasTimer {
             hasTimer = true
             actions.append(.startTimer)
         }
@@ -137,7 +146,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     }
 
     private mutating func delete(_ removal: Removal) {
-        if let end { deleted(removal, .failure(end)) } else { actions.append(.send(.delete(removal))) }
+        if let sessionEnd { deleted(removal, .failure(sessionEnd)) } else { actions.append(.send(.delete(removal))) }
     }
 
     private mutating func retryDeletes() {
@@ -150,19 +159,23 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         for node in nodes.shuffled().prefix(Self.maximumBurst) { remove(node, nil) }
     }
 
+    /// Handles the result of a delete. An *orphan* is a znode that the client was not permitted to delete before. It
+    /// has been reported already, and the timer retries it.
     private mutating func deleted(_ removal: Removal, _ result: Result<Void, RequestFailure>) {
         let parent = removal.node.parent ?? .root
         let name = String(removal.node.name)
         let isOrphan = orphans[parent]?.contains(name) == true
         switch result {
-        case .failure(let failure) where failure.mayBeRetried && end == nil && !isOrphan:
+        case .failure(let failure) where failure.mayBeRetried && isSessionAlive && !isOrphan:
+            // The first retry starts a pause, which the later ones share.
             if retries.isEmpty { actions.append(.pause(.backOff(attempt: removal.attempts + 1))) }
             return retries.append(Removal(node: removal.node, context: removal.context, attempts: removal.attempts + 1))
         case .failure(let failure) where failure.code != .noNode:
-            guard !isOrphan, end == nil else { break }
+            guard !isOrphan, isSessionAlive else { break }
             if failure.code == .notAuthorized { orphans[parent, default: []].insert(name) }
             actions.append(.reportOrphan(removal.node, failure))
         case .success, .failure:
+            // The znode has been deleted, or was already missing.
             orphans[parent]?.remove(name)
             if orphans[parent]?.isEmpty == true { orphans[parent] = nil }
         }
@@ -177,9 +190,15 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         requests[parent, default: [:]][name] = (context, deletes)
         history.append((parent, name))
         due.insert(parent)
-        guard history.count > capacity, let oldest = history.popFirst(), forget(oldest.name, in: oldest.parent) != nil,
-            !exchange(&hasOverflowed, with: true)
-        else { return }
+        if history.count > capacity { dropOldestRequest() }
+    }
+
+    /// Shortens the history, and reports the first time that this forgets a request whose znode may still appear.
+    private mutating func dropOldestRequest() {
+        guard let oldest = history.popFirst() else { return }
+        let pendingRequest = forget(oldest.name, in: oldest.parent)
+        guard pendingRequest != nil, !hasOverflowed else { return }
+        hasOverflowed = true
         actions.append(.reportOverflow)
     }
 
@@ -203,18 +222,33 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         }
     }
 
-    /// - Parameter parent: The parent that was listed, or `nil` for the quorum write.
-    private mutating func searched(_ parent: NodePath?, _ result: RequestResult) {
+    private mutating func flushed(_ result: RequestResult) {
         searchCount -= 1
         // A permanent error also completes the write, because a quorum agrees on it as on any other.
+        if case .failure(let failure) = result, failure.mayBeRetried { return postponeSearch() }
+        continueSearch()
+    }
+
+    private mutating func listed(_ parent: NodePath, _ result: RequestResult) {
+        searchCount -= 1
         if case .failure(let failure) = result, failure.mayBeRetried {
-            if let parent { unlisted.append(parent) }
-            due.formUnion(exchange(&unlisted, with: []).filter { requests[$0] != nil })
-            return
+            unlisted.append(parent)
+            return postponeSearch()
         }
-        if let parent, case .success(.children(let names, _)) = result {
+        if case .success(.children(let names, _)) = result {
             for name in names { removeIfLate(name, in: parent) }
         }
+        continueSearch()
+    }
+
+    /// Leaves the parents that have not been listed to the search after the next quorum write.
+    private mutating func postponeSearch() {
+        due.formUnion(unlisted.filter { requests[$0] != nil })
+        unlisted = []
+    }
+
+    /// Sends the next listings, or starts another search if this one has ended and more parents are due.
+    private mutating func continueSearch() {
         while searchCount < Self.maximumBurst, let next = unlisted.popLast() {
             searchCount += 1
             actions.append(.send(.list(next)))

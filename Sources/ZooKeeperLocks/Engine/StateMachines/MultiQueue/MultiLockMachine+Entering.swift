@@ -37,6 +37,7 @@ extension MultiLockMachine {
         }
     }
 
+    /// Records a response in the listings of the current phase, which continues if it has all of its responses.
     mutating func updateListings(_ update: (inout Listings) -> Void) {
         guard var taken = takeListings() else { return }
         update(&taken.listings)
@@ -44,6 +45,7 @@ extension MultiLockMachine {
         switch phase {
         case .entering: handleCreateResult()
         case .recovering: handleRecoveryResult()
+        // The only other phase with listings is `awaitingRenewal`.
         default: retryAfterClosedGate(taken.listings)
         }
     }
@@ -64,6 +66,7 @@ extension MultiLockMachine {
             // The transaction reports only the first missing parent, so create all of them.
             if policy.createsPathAgain(after: parentAttempts) { begin(.createParents) } else { fail(failure, "create") }
         case .failure(.wrongPrediction):
+            // The entry failed only because it was wrong about the state of a path, so it needs no back-off.
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
@@ -120,10 +123,12 @@ extension MultiLockMachine {
         }
     }
 
+    /// Starts waiting if the stored layout of the stripes is the expected one. Both are `nil` for locks that are not
+    /// stripes.
     private mutating func checkLayoutAndWait(_ names: [String], _ listings: Listings, czxid: Int64) {
         guard let listed = listings.all, case .some(let found) = listings.layout else { return }
         switch found {
-        case .success(layout): startWaiting(names, listed, czxid: czxid)
+        case .success(let stored) where stored == layout: startWaiting(names, listed, czxid: czxid)
         case .success(let other):
             exitReason = layout.map { .stripeLayoutMismatch(expected: $0, found: other) }
             leave(nodes(named: names))
@@ -182,7 +187,8 @@ extension MultiLockMachine {
     private mutating func handleRecoveryResult(_ found: [Node], _ listings: Listings) {
         // The transaction can commit between two listings, so the earlier ones may have missed their znodes.
         let missing = Set(0..<count).subtracting(found.map(\.queue)).sorted()
-        if isCreateUnresolved, injectedBugs.trustsPartialListings ? found.isEmpty : !missing.isEmpty {
+        let mayHaveUnlistedNodes = injectedBugs.trustsPartialListings ? found.isEmpty : !missing.isEmpty
+        if isCreateUnresolved, mayHaveUnlistedNodes {
             actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid), queues: missing))
         }
         isCreateUnresolved = false

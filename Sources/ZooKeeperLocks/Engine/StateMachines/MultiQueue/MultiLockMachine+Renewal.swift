@@ -4,7 +4,9 @@ import ZooKeeper
 extension MultiLockMachine {
     mutating func handleRenewal(_ event: RenewalEvent, of queue: Int) {
         switch (phase, event) {
+        // The entry was not sent, so a caller that has stopped waiting has no znode to delete.
         case (.entering, .required) where exitReason != nil, (.entering, .gateClosed) where exitReason != nil: finish()
+        // Without a `czxid`, the contender only awaits the renewal that other calls have started.
         case (.entering, .required): awaitRenewal(of: queue, czxid: nil)
         case (.entering(_, let listings), .gateClosed): retryAfterClosedGate(listings)
         case (.awaitingRenewal, .blocked(let position)):
@@ -14,6 +16,7 @@ extension MultiLockMachine {
         case (.awaitingRenewal, .finished(step, .failure(let failure))):
             exitQueue = queue
             fail(failure, "create")
+        // The machine of that queue has limited its wait behind a marker. It knows only one queue, whose index is 0.
         case (_, .waitExpired): forward(.renewal(queue: 0, event), to: queue)
         default: break
         }

@@ -23,6 +23,8 @@ extension MultiLockMachine {
         attempts = 0
         parentAttempts = 0
         self.czxid = czxid
+        // A number that may repeat does not order its queue, so leave all queues, and enter again once that path is
+        // renewed.
         exhaustedQueue = names.firstIndex { SequenceNumber(ofName: $0)?.mayRepeat == true }
         guard exhaustedQueue == nil else { return leave(nodes(named: names), isReturning: true) }
 
@@ -174,13 +176,14 @@ extension MultiLockMachine {
         case .ended:
             return
         case .betweenSessions where code == .sessionExpired:
+            // The contender is already waiting for the next session.
             return
         case .held(let isLost):
             if !isLost { actions.append(.lose(LossReason(code))) }
             finish()
         case _ where exitReason != nil:
             finish()
-        // See the explanation in ``QueueMachine/sessionEnded(_:)``.
+        // A queued contender also outlasts the rejection of an additional credential, which the next session omits.
         case _ where code == .sessionExpired || (code == .authenticationFailed && isInQueues):
             // All positions are lost. The contender enters all queues together in the next session.
             resetQueues()

@@ -258,6 +258,7 @@ struct MultiLockMachine: Sendable {
         case .renewal(let queue, let event): handleRenewal(event, of: queue)
         case .cleanupTimedOut: reportExit()
         case .release: release()
+        // The cases above match only the current `step`, so these responses are obsolete.
         case .listed, .layoutRead, .parentCreated, .czxidRead, .flushed, .verified: break
         }
         defer { actions = [] }

@@ -50,10 +50,11 @@ struct AvailabilityCheck: Sendable {
     /// The queries to send first, in this order and without waiting in between.
     var queries: [Query] { [.barrier] + (settingsPath.map { [.settings($0)] } ?? []) + paths.indices.map(Query.list) }
 
-    /// A lagging server could still list a holder whose release has been confirmed, but has caught up once it responds to
-    /// the barrier. That write shows whether the client may enter at all, and always fails because it repeats a create.
     func request(for query: Query) -> Request {
         switch query {
+        // A lagging server could still list a holder whose release has been confirmed, but has caught up once it
+        // responds to this write. The write creates a temporary znode in each queue, which shows whether the client may
+        // enter at all. It always fails, because it repeats the first create.
         case .barrier:
             .commit(
                 (paths + paths.prefix(1)).map {
@@ -73,21 +74,30 @@ struct AvailabilityCheck: Sendable {
         return mayTakeTurns ? .send(.record(queue: queue, position)) : complete(busy: (queue, position))
     }
 
+    /// Handles any response other than a listing, and returns the decision once all have arrived.
     mutating func handle(_ result: RequestResult, of query: Query, _ history: inout History, until expiry: Uptime)
         -> Action?
     {
         switch (query, result) {
+        // The barrier fails in this way if the client may enter the queues, or if a path is missing.
         case (.barrier, .failure(let failure)) where [.nodeExists, .noNode].contains(failure.code): break
-        case (.settings, .success(.data(let data, _)))
-        where stripes.map { $0.layout == StripeLayout(data) } ?? (ParentData(data).permits == policy.permits): break
+        case (.settings, .success(.data(let data, _))) where hasExpectedSettings(data): break
+        // The usual entry retries after any other response, or reports its cause.
         case (.barrier, _), (.settings, _): isInconclusive = true
-        // A process that takes turns can keep an idle lock until a contender joins.
+        // A process that takes turns can keep an idle lock until a contender joins. Any other holder makes the queue
+        // busy.
         case (.record(let queue, let position), .success(.data(let data, _))) where Owner(data)?.takesTurns != true:
             history.strictHolders.insert(position.head, until: expiry)
             return complete(busy: (queue, position))
         case (.record, _), (.list, _): break
         }
         return complete()
+    }
+
+    /// Returns whether a path's data has the layout of stripes, or else the number of permits, that the call expects.
+    private func hasExpectedSettings(_ data: [UInt8]) -> Bool {
+        if let stripes { return stripes.layout == StripeLayout(data) }
+        return ParentData(data).permits == policy.permits
     }
 
     /// Returns the decision once all responses have arrived, in any order.

@@ -8,7 +8,6 @@ import _ZooKeeperMutex
 final class ContenderIndex: Sendable {
     private let nodes = Locked<[String: [ContenderName]]?>(nil)
     private let nonReaders = Locked<[ContenderName]?>(nil)
-    /// Keyed by what determines ``QueuePolicy/weight(_:)``.
     private let permitSums = Locked<[QueuePolicy: [Int]]>([:])
 
     /// Returns the contenders with the given `uuid`, in their original order.
@@ -32,6 +31,8 @@ final class ContenderIndex: Sendable {
 
     /// Returns the number of permits that the first `count` contenders take.
     func permits(ofFirst count: Int, in contenders: [ContenderName], _ policy: QueuePolicy) -> Int {
+        // The key has only what determines the weights, so that requests for different numbers of permits share the
+        // sums.
         let key = QueuePolicy(claim: .exclusive, permits: policy.permits, ignoresReserve: policy.ignoresReserve)
         return permitSums.withLock { permitSums in
             if let sums = permitSums[key] { return sums[count] }

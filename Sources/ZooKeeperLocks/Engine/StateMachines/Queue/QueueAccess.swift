@@ -78,6 +78,7 @@ enum QueueAccess {
         }
     }
 
+    /// Returns what the response to an entry shows about its queue.
     static func finding(
         in result: Result<QueueWrite.Outcome, RequestFailure>, of entry: Entry, _ policy: QueuePolicy
     ) -> Finding {
@@ -85,6 +86,7 @@ enum QueueAccess {
         case .success where entry.createsPath: .createdPath
         case .failure(let failure) where entry.createsPath && failure.code == .nodeExists: .contendedKey
         case .failure(let failure) where entry == .direct(createsPathAhead: false) && failure.code == .noNode:
+            // The session expected the path to exist. If it is a key's path, another session has deleted it.
             policy.pathIsTemporary ? .contendedKey : .nothing
         // A semaphore's contender always needs a listing, because it must count the reserved permits.
         case .success(let outcome) where Predictor(policy) == .fastPath && !policy.isSemaphore:
@@ -112,6 +114,7 @@ enum QueueAccess {
         of machine: borrowing QueueMachine, deleting name: String, usedExtraSequenceNumber: Bool = false,
         hasLocalSuccessor: Bool = false, isAwaited: Bool = true
     ) -> Exit {
+        // Only the deletion of a znode that is first in its queue can be grouped, or prepare the fast path.
         guard let node = machine.firstNode, node.string == name else { return Exit(isGrouped: false) }
         let isUncontended = machine.isReleasingWithoutContention
         // A caller that continues without the response relies on its next request being executed after the deletion.

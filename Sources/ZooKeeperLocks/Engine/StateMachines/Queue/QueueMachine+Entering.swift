@@ -34,18 +34,31 @@ extension QueueMachine {
 
     mutating func created(_ result: Result<OwnNode, RequestFailure>, _ isFirst: Bool) {
         guard case .entering = phase else { return }
+        // The caller has stopped waiting, and there is no listing in flight to wait for.
         if expectsEmptyQueue, exitReason != nil, case .success(let own) = result {
             refreshPosition()
             return leave(own)
         }
+        // This is the fast path or a new key, where the response itself shows that the contender is first.
         if expectsEmptyQueue, isFirst, case .success(let own) = result, let name = ContenderName(own.name),
             !name.sequence.mayRepeat
         {
             return grantAsOnlyContender(own, name)
         }
         // The listing is bound only now, because that copies the phase.
-        guard case .entering(_, let listed) = phase else { return }
-        transition(to: .entering(created: result, listed: expectsEmptyQueue ? listing(after: result) : listed))
+        guard case .entering(_, var listed) = phase else { return }
+        if expectsEmptyQueue {
+            // No listing has followed the create. Request one now, or let the create's failure stand in for it.
+            expectsEmptyQueue = false
+            switch result {
+            case .success:
+                list()
+                listed = nil
+            case .failure(let failure):
+                listed = .failure(failure)
+            }
+        }
+        transition(to: .entering(created: result, listed: listed))
         handleCreateResult()
     }
 
@@ -62,20 +75,6 @@ extension QueueMachine {
         grant(own)
     }
 
-    /// Returns the failure of a create request as that of the listing. After a success, this requests a listing and
-    /// returns `nil`.
-    private mutating func listing(after created: Result<OwnNode, RequestFailure>) -> Result<
-        QueueListing, RequestFailure
-    >? {
-        expectsEmptyQueue = false
-        switch created {
-        case .failure(let failure): return .failure(failure)
-        case .success:
-            list()
-            return nil
-        }
-    }
-
     mutating func listed(_ result: Result<QueueListing, RequestFailure>) {
         switch phase {
         case .entering(let created, _):
@@ -84,6 +83,7 @@ extension QueueMachine {
         case .listing(let own):
             handleListing(own, result)
         case .awaitingRenewal:
+            // The renewal gate has held the create back, but the listing behind it was still sent.
             retryAfterClosedGate(try? result.get())
         case .recovering(let flushed, _):
             transition(to: .recovering(flushed: flushed, listed: result))
@@ -100,6 +100,7 @@ extension QueueMachine {
         case .success(let own):
             parentAttempts = 0
             guard exitReason == nil else {
+                // The caller has stopped waiting, and only learns how many contenders were ahead.
                 if case .success(let queue) = listed {
                     let ownName = ContenderName(own.name)
                     lastKnownPosition =
@@ -118,6 +119,7 @@ extension QueueMachine {
         case .failure(let failure) where failure.code == .noNode:
             if policy.createsPathAgain(after: parentAttempts) { begin(.createParents) } else { fail(failure, "create") }
         case .failure(.wrongPrediction):
+            // The entry failed only because it was wrong about the state of the path, so it needs no back-off.
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
@@ -139,6 +141,7 @@ extension QueueMachine {
 
     /// Handles the result of a listing that was requested after the contender's znode was created.
     private mutating func handleListing(_ own: OwnNode, _ listed: Result<QueueListing, RequestFailure>) {
+        // A listing that was requested with a child watch has set it only if it succeeded.
         if case .requested = watches[Self.allChildren] {
             if case .success = listed { watches[Self.allChildren] = .set } else { watches[Self.allChildren] = nil }
         }
@@ -208,9 +211,11 @@ extension QueueMachine {
         }
     }
 
+    /// Continues after a listing has shown which znodes have the contender's UUID.
     private mutating func handleRecoveryResult(_ found: [ContenderName], _ queue: QueueListing) {
         attempts = 0
         if found.isEmpty {
+            // A stalled server may still execute the create, so its name must never be used again.
             actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid)))
             uuid = RandomUUID.successor(of: uuid)
         }

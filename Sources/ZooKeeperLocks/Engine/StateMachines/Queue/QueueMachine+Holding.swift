@@ -53,6 +53,7 @@ extension QueueMachine {
         case .ended:
             return
         case .betweenSessions where code == .sessionExpired:
+            // The contender is already waiting for the next session.
             return
         case .held(_, let isLost):
             if !isLost { actions.append(.lose(LossReason(code))) }

@@ -23,12 +23,17 @@ extension QueueMachine {
     /// The parent's version on which the release is recorded, or `nil` if it is not recorded.
     var lastHeadVersion: Int32? { policy.isExclusive && lastHeadState.isExpectedToMatch ? lastHeadState.version : nil }
 
+    /// Decides whether the contender records itself as the last head after a short hold, and reads the version of the
+    /// parent on which that record is conditional. The version stays current only if the predecessor records nothing,
+    /// so only every second contender records itself.
     mutating func prepareLastHead(for wait: Wait) {
         guard policy.isExclusive else { return }
+        // Several holders may still write to the parent, so an earlier read is useless.
         if !wait.predecessorIsHead { lastHeadState = LastHeadState() }
 
         let own = SequenceNumber(ofName: wait.own.name)?.rawValue ?? 0
         let predecessor = wait.predecessor.sequence.rawValue
+        // An entry uses up one or two numbers, so this bit alternates between consecutive entries.
         func isOddEntry(_ number: Int32) -> Bool { number & Int32(numbersPerEntry) != 0 }
         // This cannot be true for both a contender and its successor.
         let isOddBehindEven = isOddEntry(own) && !isOddEntry(predecessor)
@@ -57,10 +62,12 @@ extension QueueMachine {
 
         guard case .held(let own, isLost: false) = phase, let version = lastHeadState.version else { return }
         guard let predecessor = ContenderName(lastHeadState.predecessor), lastHead != predecessor else { return }
+        // `holdingSince` is inferred from the record only for two exclusive contenders with consecutive numbers.
         let areBothExclusive = policy.claim == .exclusive && predecessor.claim == .exclusive
         let followsDirectly = predecessor.sequence.rawValue &+ 1 == SequenceNumber(ofName: own.name)?.rawValue
         guard areBothExclusive, followsDirectly, predecessor.sequence.rawValue > 0 else { return }
 
+        // The record changes the version, and its response supplies the new one.
         lastHeadState.version = nil
         actions.append(.recordHead(.init(head: predecessor.string, own: own.name, version: version, step: step)))
     }

@@ -18,10 +18,12 @@ extension QueueMachine {
         case .waiting(let wait):
             exitReason = reason
             refreshPosition()
-            leave(wait.own, recordingAt: injectedBugs.recordsWaiterAsLastHead ? -1 : nil)
+            let anyVersion: Int32 = -1
+            leave(wait.own, recordingAt: injectedBugs.recordsWaiterAsLastHead ? anyVersion : nil)
         case .idle, .betweenSessions, .creatingParents, .awaitingRenewal, .awaitingRetry(.enter),
             .awaitingRetry(.createParents),
             .delayed:
+            // The contender has no znode in the queue.
             exitReason = reason
             finish()
         case .entering, .recovering, .adopting, .awaitingRetry(.recover), .awaitingRetry(.adopt):
@@ -57,6 +59,7 @@ extension QueueMachine {
         // transaction fails and can no longer create the reader's.
         if let name = replacement?.name { remove(name) }
         dropReplacement(RequestFailure(.noNode))
+        // Without a connection, the clean-up may take until the session ends, so do not make callers wait for it.
         if !isConnected { reportExit() }
     }
 
@@ -65,7 +68,8 @@ extension QueueMachine {
         if exitReason == .timedOut, isConnected { actions.append(.list(step: Self.refreshPositionStep)) }
     }
 
-    /// Handles the listing that was sent together with the delete request.
+    /// Updates the position that is reported to the caller, from the listing that was sent together with the delete
+    /// request. By then, only the pending delete has the name of the contender's znode.
     mutating func positionRefreshed(_ result: Result<QueueListing, RequestFailure>) {
         guard case .leaving = phase, !hasReportedExit, case .success(let queue) = result,
             let own = pendingDeletes.entries.first?.key
@@ -95,6 +99,7 @@ extension QueueMachine {
                 remove(reader)
             }
         case .failure where !isDiscarded:
+            // ``LeftoverNodes`` takes the delete over, and its final result arrives here too.
             pendingDeletes[name] = true
             actions.append(.discard(name))
         case .success, .failure:

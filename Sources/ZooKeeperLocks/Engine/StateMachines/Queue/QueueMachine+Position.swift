@@ -44,10 +44,12 @@ extension QueueMachine {
     private mutating func checkPermitCount(_ own: OwnNode) -> Bool {
         guard let permits = policy.permits, parentPermits != permits else { return true }
         if let found = parentPermits {
+            // The parent stores another number, or none at all.
             leave(own, because: .permitCountMismatch(found: found))
         } else if let failure = parentReadFailure {
             leave(own, because: .failed(failure, operation: "get"))
         } else {
+            // The parent has not been read successfully yet, and the next listing reads it again.
             retryLater(.list(own))
         }
         return false

@@ -20,8 +20,11 @@ extension QueueMachine {
 
     mutating func handleRenewal(_ event: RenewalEvent) {
         switch (phase, event) {
+        // The entry was not sent, so a caller that has stopped waiting has no znode to delete.
         case (.entering, .required) where exitReason != nil, (.entering, .gateClosed) where exitReason != nil: finish()
+        // Without a `czxid`, the contender only awaits the renewal that other calls have started.
         case (.entering, .required): awaitRenewal(czxid: nil)
+        // The retry waits for the listing behind the entry, unless the contender has requested none.
         case (.entering, .gateClosed) where expectsEmptyQueue: retryAfterClosedGate(nil)
         case (.entering, .gateClosed): transition(to: .awaitingRenewal)
         case (.awaitingRenewal, .blocked(let position)):
@@ -29,6 +32,7 @@ extension QueueMachine {
             if onlyIfAvailable { giveUp(.unavailable) }
         case (.awaitingRenewal, .finished(step, .success)): begin(.enter)
         case (.awaitingRenewal, .finished(step, .failure(let failure))): fail(failure, "create")
+        // A call that does not wait has stayed behind a renewal's marker for long enough.
         case (.waiting, .waitExpired), (.firstWaiter, .waitExpired): giveUp(.unavailable)
         default: break
         }

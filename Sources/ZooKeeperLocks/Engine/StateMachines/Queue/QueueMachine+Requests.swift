@@ -60,6 +60,7 @@ extension QueueMachine {
             case .stat(let stat): self = .node(czxid: stat.czxid, isOurs: stat.ephemeralOwner == session())
             case .data(let bytes, let stat):
                 let data = ParentData(bytes)
+                // The last head is recorded only with a version, so omitting that protects an application's data.
                 self = .data(data, version: data.isDisposable(bytes) ? stat.version : nil)
             case .done, .acl, .committed: self = .done
             }
@@ -105,6 +106,7 @@ extension QueueMachine.QueueRequest {
         case .createParents: .create(path, data: contents.parentData, mode: .container, acl: contents.acl)
         case .watch(let name): .get(node(name), watch: watch)
         case .readParent: .get(path, watch: nil)
+        // The version keeps the touch from overwriting another client's write, such as a revocation request.
         case .touch(let name): .set(node(name), data: contents.record, version: 0)
         case .replace(let name, let reader):
             .commit([

@@ -87,6 +87,7 @@ extension QueueMachine {
         switch result {
         case .success:
             touch = nil
+        // After `badVersion`, another client has written to the znode, but that need not have been a touch.
         case .failure(let failure) where failure.mayBeRetried || failure.code == .badVersion:
             touch = .due
             attempts += 1
@@ -101,6 +102,8 @@ extension QueueMachine {
     }
 
     // MARK: Downgrade
+
+    var isDowngrading: Bool { replacement != nil }
 
     /// Replaces the writer's znode with a reader's znode that has the same sequence number, as Curator does. The reader
     /// therefore stays ahead of all waiters.

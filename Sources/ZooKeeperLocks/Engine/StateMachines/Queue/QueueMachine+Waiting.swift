@@ -29,6 +29,16 @@ extension QueueMachine {
         var predecessorIsGone = false
         /// Whether the parent is being read because the second predecessor was deleted.
         var isReadingParent = false
+
+        /// Returns whether all contenders ahead of the predecessor have left, given that the second predecessor is
+        /// deleted.
+        fileprivate func earlierContendersHaveLeft(lastHead: ContenderName?) -> Bool {
+            // Without a required last head, that deletion shows it by itself.
+            guard let requiredLastHead else { return true }
+            // Compare whole names, because a number proves nothing if the data was copied from another znode, or if a
+            // server has repeated numbers after the replay bug.
+            return lastHead == requiredLastHead || lastHead == secondPredecessor || lastHead == predecessor
+        }
     }
 
     mutating func wait(_ own: OwnNode, _ view: QueueView) {
@@ -123,7 +133,9 @@ extension QueueMachine {
         case .failure(let failure):
             watches[name] = .rejected
             guard case .waiting(let wait) = phase else { return }
-            guard name == wait.predecessor.string, failure.code != .notAuthorized else { return advance(wait) }
+            // Listings and a child watch can replace the watch on an unreadable predecessor, and on any other znode.
+            let isFatal = name == wait.predecessor.string && failure.code != .notAuthorized
+            guard isFatal else { return advance(wait) }
             leave(wait.own, because: .failed(failure, operation: "get"))
         }
     }
@@ -134,20 +146,24 @@ extension QueueMachine {
         if name == Self.allChildren {
             return handleChildrenChanged()
         }
-        if policy.isSemaphore, case .waiting(let wait) = phase, kind != .deleted {
-            touchScope = .ownAndFollowers
-            // The response precedes that of the listing which follows.
-            actions.append(.checkTouch(wait.own.name))
-        }
         switch kind {
         case .deleted: handleDeletion(name)
-        case .dataChanged, .created, .childrenChanged, .other:
-            if injectedBugs.grantsOnAnyEvent, case .waiting(let wait) = phase, name == wait.predecessor.string {
-                return handleDeletion(name)
-            }
-            if policy.isSemaphore, case .waiting(let wait) = phase { return begin(.list(wait.own)) }
-            requestMissingWatches()
+        case .dataChanged, .created, .childrenChanged, .other: handleChange(of: name)
         }
+    }
+
+    /// Handles a watch event other than a deletion. For a semaphore's waiter, it usually means that the predecessor has
+    /// been granted its permits and has touched its znode. Any other contender only sets the watch again.
+    private mutating func handleChange(of name: String) {
+        guard case .waiting(let wait) = phase else { return requestMissingWatches() }
+        if policy.isSemaphore {
+            touchScope = .ownAndFollowers
+            // Read our znode before the listing, so that a grant already knows whether another contender has touched
+            // it.
+            actions.append(.checkTouch(wait.own.name))
+        }
+        if injectedBugs.grantsOnAnyEvent, name == wait.predecessor.string { return handleDeletion(name) }
+        if policy.isSemaphore { begin(.list(wait.own)) } else { requestMissingWatches() }
     }
 
     private mutating func handleDeletion(_ name: String) {
@@ -177,12 +193,15 @@ extension QueueMachine {
         }
     }
 
+    /// Handles a check, such as a heartbeat, that has found a znode missing. It may be one that the contender no longer
+    /// uses.
     mutating func nodeMissing(_ name: String) {
         switch phase {
         case .waiting(let wait) where wait.own.name == name: handleDeletion(name)
+        // A semaphore's first waiter decides everything from a listing, which also shows that its znode is missing.
         case .firstWaiter(let own) where own.name == name: begin(.list(own))
         case .verifying(let own) where own.name == name: handleDeletion(name)
-        case .held(let own, _) where replacement != nil: nodeMissingDuringDowngrade(name, own)
+        case .held(let own, _) where isDowngrading: nodeMissingDuringDowngrade(name, own)
         case .held(let own, _) where own.name == name: handleDeletion(name)
         default: break
         }
@@ -195,6 +214,8 @@ extension QueueMachine {
         parentReadFailure = failure
     }
 
+    /// Records the parent's data. If it was read because the second predecessor was deleted, the last head may show
+    /// that the predecessor is the head. If it does not, the contender lists the queue again.
     mutating func parentRead(_ result: Result<ParentData, RequestFailure>, _ version: Int32?) {
         var lastHead: ContenderName?
         if case .success(let data) = result {
@@ -207,13 +228,9 @@ extension QueueMachine {
             recordParentReadFailure(result)
         }
         guard case .waiting(var wait) = phase, wait.isReadingParent, wait.secondPredecessor != nil else { return }
-        // Compare whole names, because a number proves nothing if the data was copied from another znode, or if a server has
-        // repeated numbers after the replay bug.
-        let earlierContendersHaveLeft =
-            wait.requiredLastHead.map {
-                lastHead == $0 || lastHead == wait.secondPredecessor || lastHead == wait.predecessor
-            } ?? true
-        guard case .success = result, earlierContendersHaveLeft else { return begin(.list(wait.own)) }
+        guard case .success = result, wait.earlierContendersHaveLeft(lastHead: lastHead) else {
+            return begin(.list(wait.own))
+        }
         wait.isReadingParent = false
         wait.secondPredecessor = nil
         wait.predecessorIsHead = true

@@ -161,6 +161,7 @@ struct QueueMachine: Sendable {
         case .enter(let uuid, let isConnected, let expectsEmptyQueue): enter(uuid, isConnected, expectsEmptyQueue)
         case .nodeAssigned(let own, let uuid, let isConnected, let listed): nodeAssigned(own, uuid, isConnected, listed)
         case .created(let result, let isFirst): created(result, isFirst)
+        // The final listing of a contender that leaves does not belong to the current step.
         case .listed(let step, let result): if step == self.step { listed(result) } else { positionRefreshed(result) }
         case .parentsCreated(step, let result): parentsCreated(result)
         case .watched(let name, let result): watched(name, result)
@@ -192,6 +193,7 @@ struct QueueMachine: Sendable {
         case .renewal(_, let event): handleRenewal(event)
         case .cleanupTimedOut: reportExit()
         case .release: release()
+        // The cases above match only the current `step`, so these responses are obsolete.
         case .parentsCreated, .verified, .flushed, .nodeRead: break
         }
         defer { actions = [] }
@@ -269,10 +271,13 @@ struct QueueMachine: Sendable {
         if step == self.step {
             switch phase {
             case .awaitingRetry(let next), .delayed(let next): begin(next)
+            // Retry any watch that has failed temporarily.
             case .waiting, .held: requestMissingWatches()
             default: break
             }
         }
+        // A touch and a downgrade are not steps, so their retries are due even if the step has changed during the
+        // pause.
         touchIfDue()
         replaceIfDue()
     }

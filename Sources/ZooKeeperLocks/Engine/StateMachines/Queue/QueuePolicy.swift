@@ -68,12 +68,14 @@ struct QueuePolicy: Hashable, Sendable {
         }
         // The task may have lost its permits in the meantime, in which case their znode is no longer in the queue.
         guard let held, ahead.contains(where: { $0.sequence == held.last }) else { return nil }
-        let isStuck =
-            reserve + weight(own) + held.permits > permits
-            || ahead.contains {
-                held.last.precedes($0.sequence) && weight($0) + held.permits > permits && !$0.isRenewalMarker
-            }
-        return isStuck ? .ownPermits(held.permits) : nil
+        let needsHeldPermits = reserve + weight(own) + held.permits > permits
+        if needsHeldPermits { return .ownPermits(held.permits) }
+        // A waiter ahead that needs the task's permits blocks it too. A renewal's marker does not, because its wait is
+        // limited.
+        let isBehindStuckWaiter = ahead.contains {
+            held.last.precedes($0.sequence) && weight($0) + held.permits > permits && !$0.isRenewalMarker
+        }
+        return isBehindStuckWaiter ? .ownPermits(held.permits) : nil
     }
 
     /// Returns whether the deletion of `predecessor` shows that its position no longer blocks this contender. If so,

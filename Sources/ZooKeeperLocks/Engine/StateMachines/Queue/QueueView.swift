@@ -64,6 +64,8 @@ struct QueueView: Hashable, Sendable {
             } else if secondPredecessor == nil, policy.isConclusive(contender) {
                 secondPredecessor = contender
             } else {
+                // This is the third blocking contender, or a writer in second place whose deletion may be a downgrade.
+                // Only the last head can show that it has left.
                 secondPredecessor = secondPredecessor ?? contender
                 requiredLastHead = contender
                 break
@@ -72,6 +74,7 @@ struct QueueView: Hashable, Sendable {
         guard let predecessor else { return }
 
         if let permits = policy.permits {
+            // A semaphore is granted only by a listing, so it has no use for the last head.
             secondPredecessor = nil
             let reserve = policy.reserve(in: queue.numberedZero.filter { $0.precedes(own) })
             // If the contenders ahead request more permits than exist, the last of them is also waiting and will touch

@@ -108,9 +108,10 @@ struct UncontendedFastPath: Hashable, Sendable {
 
     private mutating func updateStreak(isConsecutive: Bool) {
         if isConsecutive {
-            streak = min(streak + 1, 4 * Self.maximumRequiredStreak)
+            let longStreakFactor = 4
+            streak = min(streak + 1, longStreakFactor * Self.maximumRequiredStreak)
             // The queue has been uncontended for a long time, so lower the threshold again.
-            if streak >= 4 * requiredStreak { requiredStreak = max(requiredStreak / 2, minimumStreak) }
+            if streak >= longStreakFactor * requiredStreak { requiredStreak = max(requiredStreak / 2, minimumStreak) }
         } else {
             // If another contender joined just when the session expected an empty queue, double the threshold.
             if isInUse { requiredStreak = min(requiredStreak * 2, Self.maximumRequiredStreak) }

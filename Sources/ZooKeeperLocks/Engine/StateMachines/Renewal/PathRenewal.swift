@@ -78,10 +78,12 @@ struct PathRenewal: Sendable {
         self.path = path
         self.czxid = czxid
         self.limit = limit
-        let uuid = ContenderName.renewalPrefix + uuid.dropFirst(ContenderName.renewalPrefix.count)
+        // Other clients recognize a marker by the start of its UUID.
+        let markerUUID = ContenderName.renewalPrefix + uuid.dropFirst(ContenderName.renewalPrefix.count)
         // Curator's readers wait only for a writer's name.
         let claim: Claim = policy.claim == .read || policy.claim == .write ? .write : .exclusive
-        let prefix = ContenderName.prefix(uuid: policy.naming.identifier(uuid), claim: claim, naming: policy.naming)
+        let prefix = ContenderName.prefix(
+            uuid: policy.naming.identifier(markerUUID), claim: claim, naming: policy.naming)
         entry = QueueMachine.QueueRequest.create(prefix: prefix).request(on: path, contents)
     }
 
@@ -89,6 +91,8 @@ struct PathRenewal: Sendable {
 
     private var listing: Request { .children(path, watch: nil) }
 
+    /// Returns the next action, given the results of the previous one. The last reply shows which step has ended.
+    ///
     /// - Parameter elapsed: The time since the first action.
     mutating func handle(_ results: [RequestResult], elapsed: Duration) -> Action {
         let replies: [Reply]
@@ -99,10 +103,13 @@ struct PathRenewal: Sendable {
         }
         switch replies.last {
         case .children(let names, let stat):
+            // Without a `czxid`, the caller only awaited another attempt. A newer path has been renewed already.
             guard let czxid, stat.czxid <= czxid else { return .finish(.unnecessary) }
             return listed(RenewalListing(names, at: path), replies, elapsed)
         case .created(let node, _):
             marker = .created(node)
+            // The marker blocks the queue from now on. It may wait for a second, plus twice the time in which the
+            // previous contenders left. On an exhausted path, it gets only that second.
             limit = elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1)
             return listAgain(elapsed, after: .zero)
         case .committed:
@@ -112,27 +119,46 @@ struct PathRenewal: Sendable {
         }
     }
 
+    /// Takes the next step that a listing allows: creating the marker, waiting until that is first, or replacing the
+    /// path.
     private mutating func listed(_ queue: RenewalListing, _ replies: [Reply], _ elapsed: Duration) -> Action {
         if let child = queue.foreignChild { return .finish(.foreignChild(child)) }
         position = queue.contenders.first.map { .init(count: queue.contenders.count, head: $0.string) }
-        let pause = min(.milliseconds(250), .milliseconds(2 + queue.contenders.count / 20) + elapsed / 8)
-        guard case .created(let node) = marker else {
-            let names = queue.contenders.map(\.string)
-            observed = observed?.intersection(names) ?? Set(names)
-            if !isExhausted, shouldPostpone(queue, elapsed) { return .finish(.postponed) }
-            guard mayEnter(queue) else { return listAgain(elapsed, after: pause) }
-            phase = .entering
-            return .send([entry])
-        }
+        let pause = Self.pollingPause(queueLength: queue.contenders.count, elapsed: elapsed)
+        guard case .created(let node) = marker else { return enterOrWait(queue, elapsed, pause: pause) }
+
+        // Another client may have deleted the marker.
         guard let own = queue.markers.first(where: { $0.string == node.name }) else { return .finish(.interrupted) }
+        // A contender that cannot be removed has joined, so the marker would only delay it.
         if !isExhausted, !queue.contenders.allSatisfy(\.isRemovable) { return .finish(.busy) }
-        if queue.contenders.first?.precedes(own) != true, !hasBeenFirst {
+        let hasContenderAhead = queue.contenders.first?.precedes(own) == true
+        if !hasContenderAhead, !hasBeenFirst {
             hasBeenFirst = true
-            // The lock is unused from now on.
+            // The lock is unused from now on, so the replacement gets only one more second.
             limit = elapsed + .seconds(1)
         }
         guard queue.mayBeReplaced(by: own) else { return listAgain(elapsed, after: pause) }
+        return readOrReplace(queue, replies)
+    }
 
+    /// Returns the pause between two listings, which is 2 to 250 ms. Long queues and long waits are polled less often.
+    private static func pollingPause(queueLength: Int, elapsed: Duration) -> Duration {
+        min(.milliseconds(250), .milliseconds(2 + queueLength / 20) + elapsed / 8)
+    }
+
+    /// Creates the marker once the contenders of the first listing have left.
+    private mutating func enterOrWait(_ queue: RenewalListing, _ elapsed: Duration, pause: Duration) -> Action {
+        let names = queue.contenders.map(\.string)
+        observed = observed?.intersection(names) ?? Set(names)
+        // Calls are waiting for the renewal of an exhausted path, so that is never postponed.
+        if !isExhausted, shouldPostpone(queue, elapsed) { return .finish(.postponed) }
+        guard mayEnter(queue) else { return listAgain(elapsed, after: pause) }
+        phase = .entering
+        return .send([entry])
+    }
+
+    /// Reads the znodes that must be copied, or replaces the path if `replies` are from reading exactly those znodes.
+    private mutating func readOrReplace(_ queue: RenewalListing, _ replies: [Reply]) -> Action {
         guard case .reading(queue.copiedNodes) = phase else {
             phase = .reading(queue.copiedNodes)
             return .send(queue.copiedNodes.flatMap { [.getACL($0), .get($0, watch: nil)] } + [listing])
@@ -168,14 +194,18 @@ struct PathRenewal: Sendable {
     }
 
     private mutating func failed(_ failure: RequestFailure, _ elapsed: Duration) -> Action {
+        // The marker may exist, and must then be removed when the attempt ends.
         if case .entering = phase, failure.outcomeIsUnknown { marker = entry.path.map(Marker.unknown) }
         if failure.mayBeRetried || failure.code == .tooManyEphemeralNodes { return .finish(.interrupted) }
         switch (phase, failure.code) {
+        // The path has been deleted, so it starts with new numbers anyway.
         case (.listing, .noNode), (.entering, .noNode): return .finish(.unnecessary)
+        // The queue or a copied znode has changed since it was read.
         case (_, .noNode), (_, .notEmpty), (_, .badVersion): return listAgain(elapsed, after: .zero)
         case (.replacing(let operations), .notAuthorized):
             let denied = operations.dropFirst(failure.failedOperation ?? 0).first
             if case .set = denied {
+                // The transaction writes only to raise the versions of the new znodes, so try again without that.
                 raisesVersions = false
                 return listAgain(elapsed, after: .zero)
             }

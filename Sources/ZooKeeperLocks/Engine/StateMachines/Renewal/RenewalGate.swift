@@ -13,8 +13,10 @@ struct RenewalGate: Sendable {
 
     func isClosed(for path: NodePath, at now: Uptime) -> Bool { markers[path].map { now < $0.end } ?? false }
 
-    /// The retries of a delayed entry list the queue, and so open the gate again.
+    /// Closes the gate if a listing shows a marker at the head of the queue, and otherwise opens it. The retries of a
+    /// delayed entry list the queue, so they open the gate when the renewal has ended.
     mutating func record(_ queue: QueueListing, of path: NodePath, at now: Uptime) {
+        // Remember a marker for a minute after its delay, so that it does not close the gate again.
         markers = markers.filter { now < $0.value.end + .seconds(60) }
         guard let head = queue.contenders.first(where: { !PermitReserve.isReserveNode($0) }), head.isRenewalMarker
         else {

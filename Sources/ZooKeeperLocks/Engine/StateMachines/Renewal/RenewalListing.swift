@@ -23,6 +23,7 @@ struct RenewalListing: Sendable {
             case let contender? where !PermitReserve.isReserveNode(contender): contenders.append(contender)
             case nil where ChildName.isTemporary(name): isPinned = true
             case nil where !ChildName.jobNodes.contains(name): foreignChild = path.appending(unchecked: name)
+            // The child is a semaphore's reserve, or one of a job's znodes.
             default: copiedNodes.append(path.appending(unchecked: name))
             }
         }

@@ -10,19 +10,26 @@ struct RenewalSchedule: Sendable {
 
     /// Records the outcome of an attempt, and returns whether to warn the operator.
     mutating func record(_ outcome: PathRenewal.Outcome, of path: NodePath, at now: Uptime) -> Bool {
+        // The pause starts at a second, and quadruples with each failure up to an hour.
         var pause = failures[path].map { min($0.pause * 4, .seconds(3600)) } ?? .seconds(1)
         switch outcome {
         case .renewed, .unnecessary:
             failures[path] = nil
             return false
+        // Calls that wait for a renewal ignore the pause, and their attempts do not extend it.
         case _ where !isDue(path, at: now): return false
+        // A temporary error says nothing about the path, so the pause does not grow.
         case .interrupted: pause = failures[path]?.pause ?? pause
+        // An operator must act first, so an early retry would be useless.
         case .impossible: pause = max(pause, .seconds(60))
+        // The attempt has delayed no call, so the pause grows only up to a minute.
         case .postponed: pause = max(failures[path]?.pause ?? .zero, min(pause, .seconds(60)))
         case .busy: break
         }
         if failures.count == Self.maximumPaths { _ = failures.popFirst() }
         failures[path] = (pause, now + pause)
-        return outcome != .interrupted && outcome != .postponed && pause > .seconds(1)
+        let isHarmless = outcome == .interrupted || outcome == .postponed
+        // The pause is still a second if a first attempt has found the queue busy, which is no reason for a warning.
+        return !isHarmless && pause > .seconds(1)
     }
 }

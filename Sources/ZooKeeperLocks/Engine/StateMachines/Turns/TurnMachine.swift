@@ -68,10 +68,12 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         if let turn = take() { return .taken(turn) }
         guard mayWait || mayBeFree else { return .rejected(ahead: localAhead + waiters.count) }
         let ticket = waiters.append(waiter)
+        // A `tryTicket` marks the task as one that is rejected if the servers show that the lock is not available.
         switch node {
         case .none: enterQueue(tryTicket: mayWait ? nil : ticket)
         case .held:
             if !mayWait { tryTicket = ticket }
+            // Whether the task gets a turn with this znode depends on whether other processes are waiting.
             if contention == .unknown { requestListing() }
         case .entering: break
         }
@@ -158,7 +160,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     /// Records that the queue contains no other contender, and that a watch will report new ones.
     mutating func foundNoContenders(_ entry: Int) {
         guard case .held(entry, _) = node, contention == .unknown else { return }
-        contention = .none
+        contention = .absent
         advance()
     }
 
@@ -166,11 +168,12 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     mutating func foundContenders(_ entry: Int) {
         guard case .held(entry, _) = node else { return }
         switch contention {
-        case .unknown: contention = .some(counted: Int(lastTurn - beforeFirstTurn))
-        case .expected(let counted): contention = .some(counted: counted)
+        // The contender may have been waiting since the grant, so all turns count towards the limit.
+        case .unknown: contention = .present(counted: Int(turnsOnNode))
+        case .expected(let counted): contention = .present(counted: counted)
         // The new contender has to wait for the current turn, so that turn counts towards the limit.
-        case .none: contention = .some(counted: holder == nil ? 0 : 1)
-        case .some: return
+        case .absent: contention = .present(counted: holder == nil ? 0 : 1)
+        case .present: return
         }
         advance()
     }
@@ -191,12 +194,15 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     // MARK: Turns
 
+    /// The number of turns that have begun with the current znode.
+    private var turnsOnNode: UInt32 { lastTurn - beforeFirstTurn }
+
     /// Whether another turn may begin, based on what is known so far.
     private var mayBeginTurn: Bool {
         guard !isRevoked, lastTurn < .max else { return false }
         switch contention {
-        case .unknown, .none: return true
-        case .expected(let counted), .some(let counted):
+        case .unknown, .absent: return true
+        case .expected(let counted), .present(let counted):
             return counted < maxConsecutive || injectedBugs.ignoresMaxConsecutive
         }
     }
@@ -204,7 +210,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     /// Whether the queue must be listed before the next turn, because other contenders may already have waited for the
     /// maximum number of turns.
     private var mustListFirst: Bool {
-        contention == .unknown && Int(lastTurn - beforeFirstTurn) >= maxConsecutive
+        contention == .unknown && Int(turnsOnNode) >= maxConsecutive
             && !injectedBugs.ignoresMaxConsecutive
     }
 
@@ -223,7 +229,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     private var localAhead: Int { holder == nil ? 0 : 1 }
 
     private var keepsIdleNode: Bool {
-        if case .some = contention, !injectedBugs.lingersDespiteContenders { return false }
+        if case .present = contention, !injectedBugs.lingersDespiteContenders { return false }
         return linger > .zero
     }
 
@@ -231,8 +237,11 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     /// progress.
     private mutating func advance() {
         guard case .held(let entry, let czxid) = node, holder == nil else { return }
-        guard mayBeginTurn, !waiters.isEmpty || keepsIdleNode else { return releaseNode() }
-        if waiters.isEmpty { return }
+        guard mayBeginTurn else { return releaseNode() }
+        guard !waiters.isEmpty else {
+            if !keepsIdleNode { releaseNode() }
+            return
+        }
         if mustListFirst { return requestListing() }
         guard let waiter = waiters.popFirst() else { return }
         tryTicket = nil
@@ -243,14 +252,14 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     private mutating func begin(_ entry: Int, _ czxid: Int64) -> Turn {
         if !injectedBugs.reusesFencingToken || lastTurn == 0 { lastTurn += 1 }
         switch contention {
-        case .unknown, .none: break
+        case .unknown, .absent: break
         case .expected(let counted): contention = .expected(counted: counted + 1)
-        case .some(let counted): contention = .some(counted: counted + 1)
+        case .present(let counted): contention = .present(counted: counted + 1)
         }
         let turn = Turn(node: entry, token: FencingToken(rawValue: czxid, turn: lastTurn))
         holder = turn
         // Most locks are acquired only once, so list the queue only when there is a second turn.
-        if contention == .unknown, !waiters.isEmpty || lastTurn - beforeFirstTurn > 1 { requestListing() }
+        if contention == .unknown, !waiters.isEmpty || turnsOnNode > 1 { requestListing() }
         return turn
     }
 
@@ -359,8 +368,8 @@ extension TurnMachine {
         /// queue.
         case expected(counted: Int)
         /// No other process is in the queue, and a watch reports new contenders. Turns are not counted.
-        case none
+        case absent
         /// Another contender is in the queue. `counted` is the number of turns that have counted towards the limit.
-        case some(counted: Int)
+        case present(counted: Int)
     }
 }

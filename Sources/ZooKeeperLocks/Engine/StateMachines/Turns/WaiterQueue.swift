@@ -8,6 +8,9 @@ struct WaiterQueue<Waiter: Sendable>: Sendable {
         var waiter: Waiter?
     }
 
+    /// Storage up to this size is not worth shrinking.
+    private static var smallSlotCount: Int { 64 }
+
     /// Sorted by ticket. The slots before `head` are no longer in use.
     private var slots: [Slot] = []
     private var head = 0
@@ -56,7 +59,7 @@ struct WaiterQueue<Waiter: Sendable>: Sendable {
         while head < slots.count, slots[head].waiter == nil { head += 1 }
         // Compact the storage, which would otherwise keep growing while one task holds the lock and others stop
         // waiting.
-        if slots.count > 64, slots.count > 2 * count {
+        if slots.count > Self.smallSlotCount, slots.count > 2 * count {
             slots.removeAll { $0.waiter == nil }
             head = 0
         }
@@ -86,9 +89,9 @@ struct WaiterQueue<Waiter: Sendable>: Sendable {
 
     private mutating func compact() {
         if head == slots.count {
-            slots.removeAll(keepingCapacity: slots.count <= 64)
+            slots.removeAll(keepingCapacity: slots.count <= Self.smallSlotCount)
             head = 0
-        } else if head > 64, head > slots.count / 2 {
+        } else if head > Self.smallSlotCount, head > slots.count / 2 {
             slots.removeFirst(head)
             head = 0
         }

@@ -8,7 +8,7 @@ import ZooKeeper
 ///
 /// A prediction needs three cancellations after similar times, with no call served in between. Two of those calls must have
 /// begun after the first cancellation, and found that the queue had passed its position, which excludes hang-ups. They must
-/// have found different holders, which excludes one slow holder. Calls that began during a prediction are no evidence.
+/// have found different holders, which excludes one slow holder.
 struct CancellationHistory: Sendable {
     /// A call that has found its queue crowded.
     struct Wait: Sendable {
@@ -27,7 +27,8 @@ struct CancellationHistory: Sendable {
         var holders: [Int] = []
         var predictionEnd: Uptime?
 
-        mutating func isCompleted(by wait: Wait, at now: Uptime) -> Bool {
+        /// Returns whether the evidence now suffices for a prediction.
+        mutating func addCancellation(of wait: Wait, at now: Uptime) -> Bool {
             first = first ?? (now, wait.numbers?.own ?? .min)
             guard let first, first.cancellation <= wait.start, first.number <= (wait.numbers?.holder ?? .max) else {
                 return false
@@ -44,26 +45,34 @@ struct CancellationHistory: Sendable {
     private var locks: [Int: Evidence] = [:]
     private(set) var hasPredicted: Bool = false
 
-    /// Records the end of a call, including its body. `lock` is the hash of the queue's path.
+    /// Records the end of a call, including its body, and starts a prediction if calls keep being cancelled after
+    /// similar times. `lock` is the hash of the queue's path.
     mutating func record(_ wait: Wait, for lock: Int, isCancelled: Bool, at now: Uptime) {
         let age = now - wait.start
-        let end = locks[lock]?.predictionEnd.map { min($0, now) }
-        let fresh = Evidence(deadline: age, expiry: now + age * Self.lifetime.evidence, predictionEnd: end)
+        // Fresh evidence ends a prediction that is still running.
+        let endSoFar = locks[lock]?.predictionEnd.map { min($0, now) }
+        let fresh = Evidence(deadline: age, expiry: now + age * Self.lifetime.evidence, predictionEnd: endSoFar)
         var evidence = locks[lock] ?? fresh
+        // An age between 3/4 and 4/3 of the deadline confirms it. A higher one refutes it.
         let hasOutlastedDeadline = age * 3 >= evidence.deadline * 4
         if now >= evidence.expiry || hasOutlastedDeadline { evidence = fresh }
         let hasReachedDeadline = age * 4 > evidence.deadline * 3
         if hasReachedDeadline { evidence.expiry = fresh.expiry }
-        let beganAfterPrediction = end.map { $0 <= wait.start } ?? true
+        // A prediction changes how calls wait, so those that began during one are no evidence.
+        let beganAfterPrediction = endSoFar.map { $0 <= wait.start } ?? true
         if !isCancelled {
+            // Only cancellations with no call served in between count.
             evidence.first = nil
             evidence.holders = []
-        } else if hasReachedDeadline, beganAfterPrediction, evidence.isCompleted(by: wait, at: now) {
-            evidence = fresh
-            hasPredicted = true
-            evidence.predictionEnd = now + age * Self.lifetime.prediction
+        } else if hasReachedDeadline, beganAfterPrediction {
+            let isConclusive = evidence.addCancellation(of: wait, at: now)
+            if isConclusive {
+                evidence = fresh
+                hasPredicted = true
+                evidence.predictionEnd = now + age * Self.lifetime.prediction
+            }
         }
-        // A busy lock is soon recorded again.
+        // A full table is simply emptied, because a busy lock is soon recorded again.
         if locks.count == Self.maximumCount, locks[lock] == nil { locks = [:] }
         locks[lock] = evidence
     }

@@ -16,7 +16,7 @@ enum Overtime {
 
     static func isCrowded(ahead: Int, policy: QueuePolicy) -> Bool { waiters(among: ahead, policy: policy) >= 4 }
 
-    /// Returns `nil` if the waiter should leave on time.
+    /// Returns how long the waiter stays after its timeout, or `nil` if it should leave on time.
     ///
     /// - Parameters:
     ///   - ahead: The contenders that the waiter found ahead of it. Those that wait have arrived within one `timeout`.
@@ -32,8 +32,13 @@ enum Overtime {
         let arrivals = roundTrip / timeout * Double(ahead - holders)
         let sustainable = 1 + Double(holders) / 6
         let share = min(sustainable / arrivals, 1)
-        guard arrivals >= 0.25, random < share else { return nil }
-        return min(roundTrip * 16, mayExceedTimeout ? max(timeout, roundTrip * 12) : timeout, maximum)
-            * (random / share)
+        // With fewer arrivals, the deadlines are far enough apart for a waiter to learn that it is first.
+        guard arrivals >= 0.25 else { return nil }
+        // Only as many waiters stay as the lock can serve, and their times are spread evenly up to the longest.
+        guard random < share else { return nil }
+        let roundTripsToLearnPosition = 12
+        let timeoutLimit = mayExceedTimeout ? max(timeout, roundTrip * roundTripsToLearnPosition) : timeout
+        let longest = min(roundTrip * 16, timeoutLimit, maximum)
+        return longest * (random / share)
     }
 }

@@ -16,10 +16,17 @@ struct WaitDeadline: Sendable {
         limit: AdmissionDemand.Timeout?, at now: @autoclosure () -> Uptime, isInCrowd: @autoclosure () -> Bool,
         overtime: (Duration) -> Duration?
     ) -> Duration? {
-        let mayUseOvertime = !exchange(&hasUsedOvertime, with: true)
-        guard let firstAttempt else { return mayUseOvertime ? limit.flatMap { overtime($0.length) } : nil }
+        let mayUseOvertime = !hasUsedOvertime
+        hasUsedOvertime = true
+        guard let firstAttempt else {
+            // The call's own timeout has expired.
+            return mayUseOvertime ? limit.flatMap { overtime($0.length) } : nil
+        }
+
+        // The shorter timeout of a first attempt has expired. A call without its own timeout can wait indefinitely.
         let remainder = limit.map { $0.end - now() } ?? .seconds(Int32.max)
         guard remainder > .zero, isInCrowd() else {
+            // A second attempt would not help, so the call stays until its own timeout, which may get overtime again.
             self = WaitDeadline()
             return remainder
         }
