@@ -59,12 +59,14 @@ extension ClaimedBatch: BodyRunner, BodyGrant {
     var client: ZooKeeperClient { recipe.client }
     var endsWithService: Bool { false }
 
-    /// Returns the error for the first item that was lost with the batch.
+    /// Records the body's stage, and returns the error for the first item that was lost with the batch.
     func lossError(_ stage: BodyStage) -> LockError? {
         let loss = lossByNow()
         return core.withLock { core in
             core.holdState.bodyStage = stage
             if stage == .ended {
+                // If the body has succeeded, these items count as finished even if the batch is lost before its
+                // release.
                 core.heldWhenBodyFinished = Set(core.itemStates.indices.filter { core.itemStates[$0] == .held })
             }
             guard let loss, let first = core.itemStates.indices.first(where: { core.itemStates[$0] != .released })

@@ -149,7 +149,9 @@ public struct BatchClaim: Sendable {
         var plan = plan
         var recipe = self
         recipe.collector = plan.collector
-        let timeout = plan.collector != nil ? plan.timeout : plan.remainder(on: client).map { max($0, .seconds(1)) }
+        // A second attempt gets the rest of the timeout, but at least a second.
+        let isFirstAttempt = plan.collector != nil
+        let timeout = isFirstAttempt ? plan.timeout : plan.remainder(on: client).map { max($0, .seconds(1)) }
         let limit = try client.behavior.claimLimit(timeout, on: path)
         guard limit > .zero else { throw .session(Timeout(path: path).silenceError("batch claim", of: client)) }
         let place = try plan.takePlace(at: path, on: client, metrics: metrics, operation: "batch claim")
@@ -159,7 +161,9 @@ public struct BatchClaim: Sendable {
             [recipe] () async throws(LockError) in
             try await recipe.claim(items, upTo: count, by: deadline, (file, line))
         }
-        if batch.receive(for: plan.collector) { return batch }
+        let isReceived = batch.receive(for: plan.collector)
+        if isReceived { return batch }
+        // The client gave the batch back because this task did not run in time. The second attempt keeps its batch.
         return try await claim(ids, upTo: count, plan.afterReturnedGrant, file: file, line: line)
     }
 
@@ -220,6 +224,8 @@ public struct BatchClaim: Sendable {
         switch await run.run() {
         case .failure(let failure): return .failure(failure)
         case .success(let batch):
+            // The client gives a batch back (`isReturned`) if this task does not run in time. That still counts as a
+            // success here, because the caller notices it and claims again.
             if let failure = await batch.confirm(by: deadline), !batch.isReturned {
                 await batch.releaseUnused()
                 return .failure(failure)
@@ -247,6 +253,7 @@ public struct BatchClaim: Sendable {
         }
         var error = failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path)
         if error.code == .tooManyEphemeralNodes, error.diagnosis == nil, client.hasRecentOutage {
+            // The session can run out of room merely because the servers have not been responding.
             error.diagnosis = .outage
         }
         return .session(error)
@@ -266,7 +273,8 @@ public struct BatchClaim: Sendable {
         for (index, item) in items.enumerated() {
             if let problem = item.validationError(in: self) { return invalidArgument("item \(index): \(problem)") }
             // Compare names by their bytes, as the server does.
-            if !seen.insert(NodePath(unchecked: item.id)).inserted {
+            let isNew = seen.insert(NodePath(unchecked: item.id)).inserted
+            guard isNew else {
                 return invalidArgument("item \(index) is a duplicate: '\(item.id.sanitized)'")
             }
         }

@@ -15,16 +15,24 @@ final class ClaimAdmission: AdmissionWaiter {
     /// Set unless no items were requested.
     let reservation = Promise<Reservation>()
 
+    /// Requests room for the ephemeral znodes of any `count` of the `items`, and starts to wait for it.
     init(_ recipe: BatchClaim, _ items: [ItemName], count: Int, in session: Session, timeout: AdmissionDemand.Timeout) {
         let bodies = RunningBody.enclosing
         isForHolder = ShutdownExemption(for: [recipe.path], on: recipe.client, in: bodies).fromClient
-        let (total, longest) = items.reduce((0, 0)) { ($0.0 + $1.node.utf8.count, max($0.1, $1.node.utf8.count)) }
+        var totalNameLength = 0
+        var longestNameLength = 0
+        for item in items {
+            totalNameLength += item.node.utf8.count
+            longestNameLength = max(longestNameLength, item.node.utf8.count)
+        }
+        // The parents of escaped items have the longer paths.
         let form: ItemName.Form = items.contains { $0.form == .escaped } ? .escaped : .plain
         let parents =
             session.ephemeralSize(of: form.claims(recipe.path))
             + session.ephemeralSize(of: form.records(recipe.path))
-        // The item's name appears in both paths, which also contain three more slashes.
-        let bytes = count * (parents + 3 + Self.markerLength) + 2 * min(total, count * longest)
+        let nameBytes = min(totalNameLength, count * longestNameLength)
+        // An item's name appears in the paths of both its claim and its marker, which also contain three more slashes.
+        let bytes = count * (parents + 3 + Self.markerLength) + 2 * nameBytes
         guard count > 0 else {
             wait.finish(.success(()))
             return
@@ -37,6 +45,7 @@ final class ClaimAdmission: AdmissionWaiter {
         reservation.resolve(reserved)
         admission.start(start, for: self, in: session)
         wait.start(until: timeout.end) { [wait] reason in
+            // If a lack of room caused the timeout, report that cause.
             if reason == .timedOut, case .noRoom(let failure) = reserved.delay { return wait.finish(.failure(failure)) }
             wait.finish(.failure(RequestFailure(reason == .timedOut ? .requestTimedOut : .cancelled)))
         }

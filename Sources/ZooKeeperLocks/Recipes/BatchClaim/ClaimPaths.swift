@@ -29,25 +29,39 @@ struct ClaimPaths: Hashable, Sendable {
 }
 
 extension ClaimPaths {
+    /// The index of the operation on each znode in ``firstClaim(_:_:)`` and ``nextClaim(after:_:_:)``.
+    enum ClaimIndex {
+        static let claim = 0
+        static let record = 1
+    }
+
+    /// The index of the operation on each znode in ``release(_:cleanly:)``.
+    enum ReleaseIndex {
+        static let marker = 0
+        static let claim = 2
+    }
+
     /// Returns the operations that claim an item that has no record.
-    func firstClaim(_ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
+    func firstClaim(_ ownerData: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
+        // The placeholder keeps the marker visible after a faulty log replay. It is created and deleted under the
+        // record, so it is used only if every client that may create a child there may also delete it.
         let mayDelete = acl.allSatisfy { !$0.permissions.contains(.create) || $0.permissions.contains(.delete) }
         let placeholder = mayDelete ? ReplayProtection.placeholder(at: marker) : []
         return [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
-            .create(self.record, data: [], mode: .persistent, acl: acl),
+            .create(record, data: [], mode: .persistent, acl: acl),
         ] + placeholder + [
             .create(marker, data: [], mode: .ephemeral, acl: acl),
             // Only the response to a `set` includes the transaction's zxid.
-            .set(self.record, data: record, version: nil),
+            .set(record, data: ownerData, version: nil),
         ]
     }
 
     /// Returns the operations that claim an item whose previous owner did not release it cleanly.
-    func nextClaim(after version: Int32, _ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
+    func nextClaim(after version: Int32, _ ownerData: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
         [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
-            .set(self.record, data: record, version: version),
+            .set(record, data: ownerData, version: version),
             .create(marker, data: [], mode: .ephemeral, acl: acl),
         ]
     }

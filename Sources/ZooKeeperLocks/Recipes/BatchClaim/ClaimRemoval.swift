@@ -28,6 +28,9 @@ struct ClaimRemoval: Sendable {
 
     /// With pauses that double from 20 ms, these attempts take about five seconds.
     private static let maximumBlockedAttempts = 8
+    private static let firstBlockedPause = Duration.milliseconds(20)
+    /// The pause before a retry that a server might otherwise reject again immediately.
+    private static let retryPause = Duration.milliseconds(100)
 
     /// Releases items of one session, and makes its shutdown wait for that.
     ///
@@ -70,7 +73,8 @@ struct ClaimRemoval: Sendable {
         session.submitCounted(.commit(operations), deadline: deadline, owner: cleanly ? FinishedWork.owner : nil) {
             result in
             if case .failure(let failure) = result { return handleFailure(failure, operations, done) }
-            if operations.count == 1 { removeOrphanedClaim(done) } else { done() }
+            let deletedOnlyMarker = operations.count == 1
+            if deletedOnlyMarker { removeOrphanedClaim(done) } else { done() }
         }
     }
 
@@ -78,28 +82,31 @@ struct ClaimRemoval: Sendable {
         _ failure: RequestFailure, _ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void
     ) {
         switch (failure.code, failure.failedOperation) {
-        case (.noNode, 0):
+        // The marker has already been deleted, or the transaction that creates it has not been executed.
+        case (.noNode, ClaimPaths.ReleaseIndex.marker):
             guard claimMayArriveLate else { return removeOrphanedClaim(done) }
             startIfClaimArrives()
             done()
         // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
         // claim.
-        case (.noNode, 2): submit(Array(operations[..<2]), done)
+        case (.noNode, ClaimPaths.ReleaseIndex.claim): submit(Array(operations[..<ClaimPaths.ReleaseIndex.claim]), done)
         // The record was deleted or changed, so the claim may belong to another owner. Delete the marker, then check.
-        case (.noNode, _), (.badVersion, _): submit(Array(operations[..<1]), done)
+        case (.noNode, _), (.badVersion, _): submit(Array(operations[...ClaimPaths.ReleaseIndex.marker]), done)
         // The leader counts the marker of an ended session as a child until it has applied the end of that session. If
         // the child remains, free the item and leave its record.
         case (.notEmpty, _):
             var next = self
             next.blockedAttempts += 1
             next.cleanly = blockedAttempts < Self.maximumBlockedAttempts
-            TimerThread.shared.schedule(at: .now + .milliseconds(20 << blockedAttempts)) { [next] in
+            let pause = Self.firstBlockedPause * (1 << blockedAttempts)
+            TimerThread.shared.schedule(at: .now + pause) { [next] in
                 next.submitRelease(done)
             }
         case (.connectionLost, _), (.requestTimedOut, _): submit(operations, done)
         case (let code, _) where code.isBusy:
-            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { submit(operations, done) }
+            TimerThread.shared.schedule(at: .now + Self.retryPause) { submit(operations, done) }
         default:
+            // The remaining transient failures mean that the session has ended, which frees the item.
             if !failure.isTransient {
                 logger.report(
                     .error, "failed to release a claimed item; it remains claimed until the session ends",
@@ -119,28 +126,30 @@ extension ClaimRemoval {
     /// writes can raise it by one.
     private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {
         let deadline = RequestDeadline.keepingPlace(after: requestTimeout)
-        @Sendable func ended(_ result: RequestResult, retry: ClaimRemoval) {
+        @Sendable func retryOrFinish(_ result: RequestResult, retry: ClaimRemoval) {
             guard case .failure(let failure) = result, failure.mayBeRetried else {
                 return done()
             }
             if case .ended = session.connectionStatus { return done() }
-            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { retry.submitRelease(done) }
+            TimerThread.shared.schedule(at: .now + Self.retryPause) { retry.submitRelease(done) }
         }
         session.submit(.exists(paths.claim, watch: nil), deadline: deadline) { result in
-            guard case .success(.stat(let stat)) = result else { return ended(result, retry: self) }
+            guard case .success(.stat(let stat)) = result else { return retryOrFinish(result, retry: self) }
             // Delete only our own claim. Usually an earlier attempt deleted all three znodes, but its response was
             // lost.
             guard stat.czxid == token?.rawValue else { return done() }
+            // Until our claim has a version that no other claim can have, write to it to raise its version.
             let isDelete = stat.version > lostWrites
             let request: Request =
                 isDelete ? .delete(paths.claim, version: stat.version) : .set(paths.claim, data: [], version: nil)
             session.submitCounted(request, deadline: deadline) { result in
                 guard case .failure(let failure) = result, failure.code != .badVersion else {
+                    // The claim has been changed or deleted, so read it again to decide the next step.
                     return removeOrphanedClaim(done)
                 }
                 var next = self
                 if failure.outcomeIsUnknown, !isDelete { next.lostWrites += 1 }
-                ended(result, retry: next)
+                retryOrFinish(result, retry: next)
             }
         }
     }

@@ -25,6 +25,9 @@ final class ClaimRun: RequestOwner {
         var batch: ClaimedBatch?
     }
 
+    /// The pause before a request is sent again to a server that was too busy for it.
+    private static let busyPause = Duration.milliseconds(50)
+
     private let recipe: BatchClaim
     private let session: Session
     private let items: [ItemName]
@@ -60,6 +63,8 @@ final class ClaimRun: RequestOwner {
     var hasEnded: Bool { core.withLock { $0.isFinished } }
 
     func run() async -> Outcome {
+        // An enclosing body that has lost its lease must end quickly, so a failed run then stops waiting for its
+        // cleanup.
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [self] in
             if core.withLock(\.failure) != nil { ending.resolve(()) }
         }
@@ -74,33 +79,39 @@ final class ClaimRun: RequestOwner {
             }
         } onCancel: {
             end(RequestFailure(.cancelled))
+            // The observer ignores a loss until the run has failed, so repeat an earlier notification.
             enclosingLoss?.notifyAgain()
         }
     }
 
     // MARK: Requests
 
+    /// Sends every request that the round allows now, and ends the run once the round has finished.
     private func advance() {
+        enum Next {
+            case step(ClaimRound.Step)
+            case finish([Obtained])
+            case nothing
+        }
         while true {
-            let (step, obtained) = core.withLock { core -> (ClaimRound.Step?, [Obtained]?) in
-                guard !core.isFinished else { return (nil, nil) }
+            let next = core.withLock { core -> Next in
+                guard !core.isFinished else { return .nothing }
                 if let step = core.round.next() {
                     if case .claim(let index) = step { core.claims[index] = ItemClaim() }
-                    return (step, nil)
+                    return .step(step)
                 }
-                guard core.round.isFinished else { return (nil, nil) }
+                guard core.round.isFinished else { return .nothing }
                 core.isFinished = true
-                return (nil, core.obtained)
+                return .finish(core.obtained)
             }
-            switch step {
-            case .claim(let index): send(.first, index)
-            case .list: list(ItemName.Form.allCases.filter { form in items.contains { $0.form == form } })
-            case nil:
-                if let obtained {
-                    storeBatch(of: obtained)
-                    ending.resolve(())
-                }
+            switch next {
+            case .step(.claim(let index)): send(.first, index)
+            case .step(.list): list(ItemName.Form.allCases.filter { form in items.contains { $0.form == form } })
+            case .finish(let obtained):
+                storeBatch(of: obtained)
+                ending.resolve(())
                 return
+            case .nothing: return
             }
         }
     }
@@ -115,7 +126,9 @@ final class ClaimRun: RequestOwner {
                     previousOwner: $0.previous), $0.paths)
         }
         let batch = ClaimedBatch(recipe, claimed, session, label: label, file: origin.file, line: origin.line)
-        if recipe.collector != nil, !batch.isEmpty { batch.awaitCollection(in: session) }
+        // A call gives back at most one batch that its task does not collect in time.
+        let mayGiveBack = recipe.collector != nil
+        if mayGiveBack, !batch.isEmpty { batch.awaitCollection(in: session) }
         core.withLock { $0.batch = batch }
     }
 
@@ -127,6 +140,7 @@ final class ClaimRun: RequestOwner {
         }
         session.submit(.children(form.claims(recipe.path), watch: nil), deadline: .firm(at: deadline), owner: self) {
             [self] result in
+            // A listing only saves requests, so the round can continue without it.
             guard case .success(.children(let names, _)) = result else { return list(forms.dropLast(), held: held) }
             list(forms.dropLast(), held: held + (form == .plain ? names : form.items(named: names).map(\.id)))
         }
@@ -227,7 +241,7 @@ final class ClaimRun: RequestOwner {
         switch next {
         case .send(let operation): send(operation, index)
         case .sendLater(let operation):
-            TimerThread.shared.schedule(at: .now + .milliseconds(50)) { [self] in
+            TimerThread.shared.schedule(at: .now + Self.busyPause) { [self] in
                 if core.withLock(\.isFinished) { return handle(.failed(RequestFailure(.cancelled)), index) }
                 // A server that rejects each request promptly would never let one time out.
                 guard ContinuousClock.now < deadline else {
@@ -241,6 +255,7 @@ final class ClaimRun: RequestOwner {
             end(failure)
         case .release(let removal): removal.start()
         case .restart(let removal):
+            // A server may still execute the abandoned claim, so the next one needs a marker with another name.
             removal.startIfClaimArrives()
             newMarkers.withLock { $0[index] = RandomUUID.next() }
             send(.first, index)
@@ -280,11 +295,12 @@ final class ClaimRun: RequestOwner {
             return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt, zxid: $0.zxid) }
         }
         guard let removals else { return }
-        let fail: @Sendable () -> Void = { [ending] in ending.resolve(()) }
-        TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout, fail)
+        // The caller resumes after the cleanup or after the timeout, whichever comes first.
+        let resumeCaller: @Sendable () -> Void = { [ending] in ending.resolve(()) }
+        TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout, resumeCaller)
         ClaimRemoval.start(removals) { [self] in
             // Wait twice: first for the claims in flight, and then for the releases that their responses trigger.
-            afterPendingResponses { [self] in afterPendingResponses(fail) }
+            afterPendingResponses { [self] in afterPendingResponses(resumeCaller) }
         }
     }
 

@@ -10,7 +10,9 @@ extension ClaimedBatch {
     /// expiry of this one.
     func startRenewal() {
         guard !claimed.isEmpty else { return }
-        let (observer, link) = session.observe(delaysShutdown: true) { [weak self] in self?.sessionChanged($0) }
+        let (observer, connectionStatus) = session.observe(delaysShutdown: true) { [weak self] in
+            self?.sessionChanged($0)
+        }
         core.withLock { $0.observer = observer }
         trackHold(in: recipe.metrics, of: recipe.client)
         let cancellations = client.bodyCancellations
@@ -27,7 +29,7 @@ extension ClaimedBatch {
             core.withLock { $0.heartbeatNodes[index] = monitoredNode }
         }
         // The session may have ended before the observer was registered.
-        if case .ended(let code) = link { endEarly(LossReason(code)) }
+        if case .ended(let code) = connectionStatus { endEarly(LossReason(code)) }
         if let limit = recipe.options.maximumHold { limitHold(to: limit) }
     }
 
@@ -51,12 +53,15 @@ extension ClaimedBatch {
             postponeCollection()
             session.reconnectIfLeaseIsStuck()
             let limit = RequestDeadline.keepingPlace(after: session.timeout).limited(by: deadline)
+            // The check is a quorum write, whose response can extend the lease.
             let result = await session.perform(.commit([.check(first.paths.marker, version: nil)]), deadline: limit)
             if case .failure(let failure) = result, !failure.code.isTransient || .now >= deadline { return failure }
             if session.leaseValidity.isValid(at: .now) { break }
             guard ContinuousClock.now < deadline else { return RequestFailure(.requestTimedOut) }
             do {
-                try await Task.sleep(for: session.timeout / 12)
+                // One quorum write confirms another only if they are this far apart; see `LeaseClock.writeSpacing`.
+                let writeSpacing = session.timeout / 12
+                try await Task.sleep(for: writeSpacing)
             } catch {
                 return RequestFailure(.cancelled)
             }
@@ -74,20 +79,23 @@ extension ClaimedBatch {
         return withHoldState { $0.loss } ?? .leaseExpired
     }
 
+    /// Reports that the marker of a held item was deleted. The loss of the last held item is also that of the batch.
     private func loseItem(_ index: Int) {
         let event = ClaimEvent.itemLost(items[index].id)
-        let (streams, isLast) = core.withLock { core -> ([HoldState<ClaimEvent>.Stream]?, Bool) in
-            guard core.itemStates[index] == .held else { return (nil, false) }
+        let loss = core.withLock { core -> (streams: [HoldState<ClaimEvent>.Stream], endsBatch: Bool)? in
+            guard core.itemStates[index] == .held else { return nil }
             core.end(index, as: .lost(.nodeDeleted))
             core.heartbeatNodes[index] = nil
-            let isLast = !core.holdsAnyItem && core.holdState.recordLoss(.nodeDeleted)
-            if isLast { core.holdState.lossCause = [event] }
-            return (core.holdState.record(event), isLast)
+            var endsBatch = false
+            if !core.holdsAnyItem { endsBatch = core.holdState.recordLoss(.nodeDeleted) }
+            if endsBatch { core.holdState.lossCause = [event] }
+            let streams = core.holdState.record(event)
+            return (streams, endsBatch)
         }
-        guard let streams else { return }
+        guard let loss else { return }
         logLoss(of: [index], .nodeDeleted)
-        for stream in streams { stream.yield(event) }
-        if isLast { finishLoss() } else { withHoldState(\.hold)?.recordPartialLoss(.nodeDeleted) }
+        for stream in loss.streams { stream.yield(event) }
+        if loss.endsBatch { finishLoss() } else { withHoldState(\.hold)?.recordPartialLoss(.nodeDeleted) }
     }
 
     private func logLoss(of indices: [Int], _ reason: LossReason) {

@@ -250,18 +250,20 @@ public final class ClaimedBatch: Sendable {
     /// Marks the items as released and returns the removals to start. Items that were already released are skipped.
     private func startRelease(_ indices: [Int], _ isClean: CleanReleaseCheck) -> [ClaimRemoval] {
         let loss = lossByNow()
-        // A closing client keeps its claims while it waits for their owners to stop.
+        // A closing client keeps its claims while it waits for their owners to stop. An item that was lost only for
+        // that reason can therefore still be recorded as finished.
         let isClosing = loss == .clientClosed && recipe.client.behavior.finishesItemsWhileClosing
         let (removals, monitoredNodes, holdsNothing, holdHasEnded) = core.withLock { core in
             var removals: [ClaimRemoval] = []
             var monitoredNodes: [Session.MonitoredNodeID] = []
             for index in indices where core.itemStates[index] != .released {
                 let state = core.itemStates[index]
-                let isLost = isClosing ? state != .lost(.clientClosed) : state != .held || loss != nil
+                let isLost = isClosing ? state != .lost(.clientClosed) : (state != .held || loss != nil)
                 core.end(index, as: .released)
                 if let monitoredNode = core.heartbeatNodes.removeValue(forKey: index) {
                     monitoredNodes.append(monitoredNode)
                 }
+                // A forced release has already started the removal of every claim.
                 if core.isForciblyReleased { continue }
                 removals.append(removal(of: index, cleanly: isClean(index, isLost)))
             }

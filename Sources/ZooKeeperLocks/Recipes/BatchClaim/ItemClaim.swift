@@ -58,12 +58,15 @@ struct ItemClaim: Sendable {
             // If a marker exists, its owner also holds the claim.
             guard stat.numChildren == 0 else { return .taken }
             previous = Owner(data)
-            guard previous != nil || data.isEmpty else { return .foreign }
+            let isClaimRecord = previous != nil || data.isEmpty
+            guard isClaimRecord else { return .foreign }
             return send(.next(after: stat.version))
         case (.check, .done):
+            // Our marker exists, so the claim whose response was lost has been executed.
             return send(.readOwnRecord)
         case (.readOwnRecord, .record(_, let stat)):
-            return .obtained(zxid: stat.mzxid, attempt: Int(stat.version), previous: stat.version > 1 ? previous : nil)
+            let attempt = Int(stat.version)
+            return .obtained(zxid: stat.mzxid, attempt: attempt, previous: attempt > 1 ? previous : nil)
         default:
             return .failed(RequestFailure(.internalInconsistency, detail: "unexpected response type"))
         }
@@ -90,17 +93,20 @@ struct ItemClaim: Sendable {
 
     private mutating func claimFailed(_ failure: RequestFailure) -> Step {
         switch (failure.code, failure.failedOperation) {
-        case (.nodeExists, 0): return .taken
-        case (.nodeExists, 1): return send(.readRecord)
+        case (.nodeExists, ClaimPaths.ClaimIndex.claim): return .taken
+        // A record without a claim shows that an earlier owner left the item unfinished.
+        case (.nodeExists, ClaimPaths.ClaimIndex.record): return send(.readRecord)
         // Another owner claimed the item first, and its attempt has already ended.
         case (.badVersion, _): return send(.readRecord)
-        case (.noNode, 1) where operation != .first: return send(.first)
+        // The record has been deleted since it was read.
+        case (.noNode, ClaimPaths.ClaimIndex.record) where operation != .first: return send(.first)
         case (.noNode, _) where parentCreations < Self.maximumParentCreations:
             parentCreations += 1
             return send(.createParents)
         default: break
         }
         if failure.outcomeIsUnknown {
+            // The claim may have been executed, so check for our marker instead of repeating it.
             outcomeIsUnknown = true
             operation = .check
         }
