@@ -4,11 +4,11 @@ import ZooKeeper
 ///
 /// A znode's version restarts when it is recreated. If two removals both read an old result, and a caller stored a new
 /// one after the first delete, the second delete could pass its version check and remove the new result. A lock
-/// prevents this. In a full quota, where no znode can be created, a removal instead raises the parent's version and then
-/// checks that the lock is free. Its deletes fail once another removal has raised that version again. A removal with the
-/// lock does so only if it may write the parent and finds no data there, so that it never disturbs an application.
+/// prevents this. In a full quota, where no znode can be created, the parent's version takes the place of the lock.
 struct RemovalFence: Sendable {
     private static let lockName: String = "%removal"
+    /// The `version` of a fence with a lease, which checks that lease instead of the parent.
+    private static let unusedVersion: Int32 = -1
 
     /// The servers' time when the removal began, in milliseconds.
     let time: Int64
@@ -41,19 +41,31 @@ struct RemovalFence: Sendable {
         }
     }
 
+    /// Creates the fence of a removal that holds the lock, and tries to stop any removal that began without it.
+    ///
+    /// Raising the parent's version makes the deletes of such a removal fail. This is done only if the client may write
+    /// the parent and finds no data there, so that it never disturbs an application.
     private init(holding lease: Lease, under parent: NodePath) async throws(ZooKeeperError) {
         self.lease = lease
         self.parent = parent
-        version = -1
+        version = Self.unusedVersion
         time = try await lease.client.get(lease.node).stat.ctime
+        // A version of 0 shows that no removal has begun without the lock.
         guard let stat = try await lease.client.exists(parent), stat.version != 0, stat.dataLength == 0 else { return }
         do {
             try await lease.client.set(parent, data: [], version: stat.version)
         } catch {
+            // After `badVersion`, another write has already raised the version.
             guard error.code == .badVersion || error.code == .notAuthorized else { throw error }
         }
     }
 
+    /// Creates a fence in a full quota, which has no room for the lock's znodes.
+    ///
+    /// It raises the parent's version by writing the same data back, and then checks that the lock is free. Its deletes
+    /// fail once another removal has raised that version again.
+    ///
+    /// - Returns: `nil` if the parent is missing, another client wrote to it first, or the lock has a contender.
     private init?(withoutLock lock: NodePath, under parent: NodePath, _ client: ZooKeeperClient)
         async throws(ZooKeeperError)
     {

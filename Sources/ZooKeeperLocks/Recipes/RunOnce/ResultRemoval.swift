@@ -51,6 +51,11 @@ struct ResultRemoval: Sendable {
     /// The same limit for their size.
     private static let maximumBytes = 1 << 20
 
+    /// Larger ages are reduced to this, so that their conversion to `Int64` cannot overflow.
+    private static let maximumAgeInMilliseconds = 1e15
+    /// A rough allowance for how often a path is sent in the reads and deletes that remove it.
+    private static let copiesOfPath = 8
+
     let client: ZooKeeperClient
     let parent: NodePath
     private let firstDenial = Promise<LockError>()
@@ -69,13 +74,14 @@ struct ResultRemoval: Sendable {
                     .invalidArgument, operation: "remove results", path: parent,
                     detail: "the age must not be negative, but is \(age)"))
         }
-        return try await RemovalFence.with(under: parent, on: client) { fence in
-            let cutoff = fence.time - Int64(min(age / .milliseconds(1), 1e15).rounded(.up))
+        let removedCount = try await RemovalFence.with(under: parent, on: client) { fence in
+            let cutoff = fence.time - Int64(min(age / .milliseconds(1), Self.maximumAgeInMilliseconds).rounded(.up))
             var names = try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
                 () async throws(ZooKeeperError) in
                 try await client.children(parent).filter { !ChildName.isAnchor($0) }[...]
             }
             var count = 0
+            // Once another removal has taken over, every further delete would fail.
             while !names.isEmpty, takeover.current == nil {
                 if client.mustStopCurrentTask { throw CancellationError() }
                 count += try await remove(names.prefix(Self.maximumPaths), writtenBy: cutoff, fence)
@@ -83,20 +89,25 @@ struct ResultRemoval: Sendable {
             }
             if let denial = firstDenial.current { throw denial }
             return count
-        } ?? 0
+        }
+        // Without a count, the body has not run, because another removal is already making room in a full quota.
+        return removedCount ?? 0
     }
 
+    /// Removes the old paths among `names`, and returns how many results it has removed.
     private func remove(_ names: ArraySlice<String>, writtenBy cutoff: Int64, _ fence: RemovalFence) async throws -> Int
     {
         let paths = names.map { parent.appending(unchecked: $0) }
         var old = try await inspect(paths, fence) { path async throws(ZooKeeperError) -> Candidate? in
             var stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
+            // A call that never joined its queue leaves no result, but can leave an unused lock or an empty path.
             if stat == nil { stat = try await unusedLock(under: path) }
             if stat == nil { try await leaveToServersIfUnused(path, createdBy: cutoff) }
             guard let stat, stat.mtime <= cutoff else { return nil }
-            return Candidate(path: path, size: Int(stat.dataLength) + 8 * path.string.utf8.count)
+            return Candidate(path: path, size: Int(stat.dataLength) + Self.copiesOfPath * path.string.utf8.count)
         }[...]
         var count = 0
+        // Limit the bytes in flight, because the client's heartbeats wait behind them.
         while let largest = old.map(\.size).max() {
             let part = old.prefix(max(1, Self.maximumBytes / largest))
             let deletions = try await inspect(part.map(\.path), fence) { path async throws(ZooKeeperError) in
@@ -126,6 +137,9 @@ struct ResultRemoval: Sendable {
     }
 
     /// Returns the operations that remove a path. They fail if its result changes, or if its lock has a contender.
+    ///
+    /// - Returns: `nil` if the path is missing, its result is too recent, or it may contain an application's data or
+    ///   znodes.
     private func deletions(for path: NodePath, writtenBy cutoff: Int64) async throws(ZooKeeperError) -> Deletion? {
         let result = path.appending(unchecked: RunOnce.resultName)
         var deletion = Deletion(operations: [], hasResult: false)
@@ -134,7 +148,8 @@ struct ResultRemoval: Sendable {
             deletion = Deletion(operations: [(result, stat.version)], hasResult: true)
         }
         guard let folder = try await client.exists(path), folder.dataLength == 0 else { return nil }
-        switch Int(folder.numChildren) - deletion.operations.count {
+        let childrenBesidesResult = Int(folder.numChildren) - deletion.operations.count
+        switch childrenBesidesResult {
         case 0 where deletion.hasResult: break
         case 1:
             let lock = path.appending(unchecked: RunOnce.lockName)
@@ -143,8 +158,10 @@ struct ResultRemoval: Sendable {
                 guard deletion.hasResult, try await client.exists(path)?.numChildren == 1 else { return nil }
                 break
             }
+            // An empty znode with the lock's name could be an application's, unless there is a result next to it.
             let isDisposable = ParentData(data).isDisposable(data) || (data.isEmpty && deletion.hasResult)
-            guard stat.ephemeralOwner == 0, isDisposable else { return nil }
+            let isEphemeral = stat.ephemeralOwner != 0
+            guard !isEphemeral, isDisposable else { return nil }
             deletion.operations.append((lock, stat.version))
         default: return nil
         }
@@ -170,14 +187,22 @@ struct ResultRemoval: Sendable {
                     return 0
                 }
                 guard let failed = error.failedOperation else { throw LockError.session(error) }
-                let owners = deletions.indices.flatMap { repeatElement($0, count: deletions[$0].operations.count) }
-                guard owners.indices.contains(failed) else {
+                let deletionIndexByOperation = deletions.indices.flatMap {
+                    repeatElement($0, count: deletions[$0].operations.count)
+                }
+                guard deletionIndexByOperation.indices.contains(failed) else {
+                    // The fence's check follows the deletes. Its failure means that another removal may have begun.
                     if let lease = fence.lease { throw lease.recordDeletedNode() }
                     takeover.resolve(())
                     return 0
                 }
-                if error.code == .noNode, deletions[owners[failed]].omitLock(at: operations[failed].path) { continue }
-                deletions.remove(at: owners[failed])
+                let failedDeletion = deletionIndexByOperation[failed]
+                if error.code == .noNode {
+                    // The servers can delete a lock's container at any time, which is no reason to keep its result.
+                    let hasOmittedLock = deletions[failedDeletion].omitLock(at: operations[failed].path)
+                    if hasOmittedLock { continue }
+                }
+                deletions.remove(at: failedDeletion)
                 guard error.code == .notAuthorized else { continue }
                 firstDenial.resolve(.session(error))
                 // The others probably have the same ACL, and would each cause the rest to be sent again.

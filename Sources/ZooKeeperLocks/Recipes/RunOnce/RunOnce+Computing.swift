@@ -12,7 +12,8 @@ extension RunOnce {
     /// The maximum length of a shared error description, in UTF-8 bytes.
     private static let maximumDescriptionLength = 4096
 
-    /// Runs the lease's body, and returns `nil` if the lock was lost or returned before the computation began.
+    /// Runs the lease's body. Returns `nil` if the caller must wait again, because the lock was lost or given back
+    /// before the computation began.
     func run(
         _ compute: (Lease) async throws -> [UInt8], _ call: Call, _ plan: CallPlan, holding lease: Lease,
         isolation: isolated (any Actor)?
@@ -27,6 +28,7 @@ extension RunOnce {
                     result = try await readOrCompute(call, plan, lease) {
                         try lease.beginWork()
                         try lease.checkHeld()
+                        // This call records the body's new stage.
                         _ = lease.currentLoss(.running)
                         hasBegun = true
                         guard let shield else { return try await compute(lease) }
@@ -35,20 +37,25 @@ extension RunOnce {
                 }, shield: shield, preparesWork: true, isolation: isolation)
         } catch is ReturnedGrant {
             return nil
-        } catch LockError.lost(_, let reason, _) where result != nil || (!hasBegun && reason != .heldTooLong) {
-            // A `maximumHold` that is too short for the first reads would end every further attempt too.
-            // The lease may also be lost just after the result was stored, which other callers then receive.
+        } catch LockError.lost where result != nil {
+            // The lease was lost just after the result was read or stored. Other callers receive that result, so this
+            // one does too.
+        } catch LockError.lost(_, let reason, _) where !hasBegun && reason != .heldTooLong {
+            // No work has begun, so the caller can wait again. `heldTooLong` is thrown instead, because a `maximumHold`
+            // that is too short for the first reads would end every further attempt too.
         }
         return result
     }
 
+    /// Returns a valid result if there is one, and otherwise computes and stores it. It starts again if the result is
+    /// invalidated during the computation, unless the caller accepts such a superseded result.
     private func readOrCompute(
         _ call: Call, _ plan: CallPlan, _ lease: Lease, _ compute: () async throws -> [UInt8]
     ) async throws -> [UInt8] {
         if let bytes = call.localResult { return bytes }
         let evaluator = call.evaluator
         var deadline = plan.waits ? plan.deadline : .now + client.behavior.responseLimit
-        // A grant may arrive just before the deadline.
+        // A grant may arrive just before the deadline, so each step gets at least a second.
         var step: CallPlan { CallPlan(within: deadline.map { max($0 - .now, .seconds(1)) }) }
         while true {
             // The previous holder may already have stored a result.
@@ -70,6 +77,8 @@ extension RunOnce {
                 }
                 snapshot = started
             }
+            // The caller's timeout no longer applies once a computation has started, even to the reads of a later
+            // round.
             deadline = nil
             let start = ContinuousClock.now
             let bytes: [UInt8]
@@ -87,13 +96,16 @@ extension RunOnce {
                 }
                 throw error
             }
-            if Task.isCancelled || !lease.isHeld,
+            // An interrupted computation may have returned an incomplete result.
+            let wasInterrupted = Task.isCancelled || !lease.isHeld
+            if wasInterrupted,
                 options.cancelsWithCaller || !client.behavior.acceptsCancelledResult(at: path)
             {
                 try lease.checkHeld()
                 throw LockError.cancelled(path)
             }
             let isUsable = try await store(bytes, replacing: snapshot, lease)
+            // An invalidation can overwrite the stored copy before this client's other calls have read it.
             if evaluator.acceptsSuperseded { call.group.latest.withLock { $0 = (bytes, start, fingerprint) } }
             if isUsable || evaluator.acceptsSuperseded { return bytes }
         }

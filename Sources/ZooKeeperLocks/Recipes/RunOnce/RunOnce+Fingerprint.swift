@@ -31,6 +31,8 @@ extension RunOnce {
     }
 
     /// Stores the fingerprint before a body starts. Returns the new snapshot, or `nil` if the caller must read again.
+    ///
+    /// - Parameter usesPlaceholder: Whether to create and delete the result's znode first; see ``ReplayProtection``.
     func recordStart(replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool)
         async throws(ZooKeeperError) -> RunOnceSnapshot?
     {
@@ -42,9 +44,12 @@ extension RunOnce {
             return RunOnceSnapshot(record, stat)
         } catch {
             switch (error.code, error.failedOperation) {
-            case (.noNode, 0): _ = lease.recordDeletedNode()
+            // The caller's next read throws the loss.
+            case (.noNode, Self.leaseCheckIndex): _ = lease.recordDeletedNode()
+            // Only the placeholder needs the `delete` permission, so the write may succeed without it.
             case (.notAuthorized, _) where usesPlaceholder:
                 return try await recordStart(replacing: snapshot, lease, usesPlaceholder: false)
+            // The result's znode has changed since the snapshot.
             case (.nodeExists, _), (.badVersion, _), (.noNode, _): break
             default: throw error
             }

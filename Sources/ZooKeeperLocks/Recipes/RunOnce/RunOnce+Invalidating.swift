@@ -35,6 +35,8 @@ extension RunOnce {
             let snapshot = try await readResultForWriting()
             // An earlier attempt wrote this record, but its response was lost.
             if snapshot.record?.run == run { return }
+            // Since the first read, other writes have removed the old result and overtaken any computation that was in
+            // progress. Another invalidation would only discard newer work.
             if let baseline, snapshot.isIndependent(of: baseline) { return }
             baseline = baseline ?? snapshot
             do throws(ZooKeeperError) {
@@ -45,7 +47,8 @@ extension RunOnce {
             }
         }
 
-        // Each conflict is another write, and two of those make the record independent of the baseline.
+        // Each conflict is another write. After two of those, neither the old result nor a computation that was in
+        // progress can remain, so the call succeeds without a write of its own.
         for _ in 0..<2 {
             do throws(ZooKeeperError) {
                 return try await plan.repeating(until: plan.deadline?.instant, attempt)

@@ -56,6 +56,7 @@ extension RunOnce {
         do throws(ZooKeeperError) {
             if !clock.isReadDenied(below: result) {
                 try await readClock()
+                // If even a new reading leaves the age unknown, treat the result as expired.
                 return clock.hasPassed(duration, since: write) ?? true
             }
         } catch {
@@ -66,8 +67,11 @@ extension RunOnce {
             default: throw error
             }
         }
+        // This client cannot read the server time, so it uses the local wall clock. A timestamp in the future leaves
+        // the age unknown, which counts as expired.
         let age = Owner.milliseconds - write.time
-        return age < -ServerClock.tolerance || .milliseconds(age) >= duration
+        let isInFuture = age < -ServerClock.tolerance
+        return isInFuture || .milliseconds(age) >= duration
     }
 
     /// Reads the server time. Retries until the request timeout while the server is busy or not ready.

@@ -5,6 +5,8 @@ extension RunOnce {
     /// The number of connection losses after which the client stops resending a result, because the result itself may
     /// be causing the server to close the connection.
     private static let maximumConnectionLosses = 5
+    /// The limit on the attempts to offer a superseded result, each of which can lose to another invalidation.
+    private static let maximumOffers = 8
     /// No usable server rejects a record of this size. It has already accepted the fingerprint.
     private var safeRecordLength: Int { options.fingerprint == nil ? 1024 : 1024 + 2 * Self.maximumFingerprintLength }
 
@@ -49,9 +51,10 @@ extension RunOnce {
                 return true
             } catch {
                 switch (error.code, error.failedOperation) {
-                case (.noNode, 0):
+                case (.noNode, Self.leaseCheckIndex):
                     try lease.checkHeld()
                     throw lease.recordDeletedNode()
+                // The placeholder needs the `delete` permission and enlarges the transaction, so try without it.
                 case (.notAuthorized, _) where usesPlaceholder, (.dataTooLarge, _) where usesPlaceholder:
                     usesPlaceholder = false
                 case (.nodeExists, _), (.badVersion, _), (.noNode, _):
@@ -66,7 +69,8 @@ extension RunOnce {
                 default:
                     // After a handoff, a late copy could keep the next holder from storing its result.
                     if error.outcomeIsUnknown { lease.contender.preventLocalHandoff() }
-                    // Count only requests that were sent, because an unsent request cannot have caused the loss.
+                    // A large record may itself make the server close the connection. Count only requests that were
+                    // sent, because an unsent request cannot have caused the loss.
                     if error.code == .connectionLost, error.outcomeIsUnknown, record.count > safeRecordLength {
                         losses += 1
                     }
@@ -83,6 +87,14 @@ extension RunOnce {
         RunOnceRecord(kind, run: run, owner: .current(label: options.label), fingerprint: fingerprint).data
     }
 
+    /// The index of the operation that checks the lease's znode in
+    /// ``transaction(storing:replacing:_:usesPlaceholder:)``.
+    static let leaseCheckIndex = 0
+
+    /// Returns the transaction that stores `record`, unless the lease's znode is missing or `snapshot` is out of date.
+    ///
+    /// - Parameter usesPlaceholder: Whether to create and delete the result's znode first, which keeps the new znode
+    ///   visible on servers that replay their log incorrectly; see ``ReplayProtection``.
     func transaction(
         storing record: [UInt8], replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool
     ) -> Transaction {
@@ -95,19 +107,21 @@ extension RunOnce {
             transaction.create(result, data: record, acl: options.acl)
         } else {
             transaction.create(result, acl: options.acl)
-            // Only the response to a `set` includes a timestamp and a zxid.
+            // A time to live needs the write's timestamp, and a fingerprint its zxid. Only the response to a `set` has
+            // them.
             transaction.set(result, data: record)
         }
         return transaction
     }
 
-    /// Makes a few attempts to replace an invalidation. If they fail, the waiters compute the result themselves.
+    /// Makes a few attempts to replace an invalidation with a superseded result, which calls that began before the
+    /// invalidation can still use. If the attempts fail, the waiters compute the result themselves.
     private func offerToWaiters(_ kind: RunOnceRecord.Kind, replacing invalidation: RunOnceSnapshot, _ lease: Lease)
         async
     {
         let record = makeRecord(kind, run: RandomUUID.next())
         var version = invalidation.version
-        for _ in 0..<8 {
+        for _ in 0..<Self.maximumOffers {
             var transaction = Transaction()
             transaction.set(result, data: record, version: version)
             do throws(ZooKeeperError) {

@@ -22,11 +22,12 @@ extension RunOnce {
         }
         let contention = call.group.contention
         let onPosition: @Sendable (QueuePosition) -> Void = { if $0.ahead > 0 { contention.resolve(()) } }
-        // A call has no position while it waits for admission or for its first listing.
+        // A call has no position while it waits for admission or for its first listing. It therefore also assumes
+        // contention after a second, or after half of its remaining time if that is shorter.
         let delay = min(plan.remainder(on: client) ?? .seconds(2), .seconds(2)) / 2
         let timer = TimerThread.shared.schedule(at: .now + delay) { contention.resolve(()) }
         defer { TimerThread.shared.cancel(timer) }
-        let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
+        let outcome = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {
                 .lock(
                     await Result { () async throws(LockError) in
@@ -40,34 +41,40 @@ extension RunOnce {
                 guard plan.waits, await contention.valueUnlessCancelled() != nil else { return .result(nil) }
                 return .result(try? await waitForResult(call))
             }
-            var role: Result<WaitOutcome, LockError>?
+            var firstOutcome: Result<WaitOutcome, LockError>?
             for await event in group {
                 switch event {
-                case .result(let decision?) where role == nil: role = .success(.resolved(decision))
-                case .lock(let lease) where role == nil: role = lease.map { .lockAcquired($0) }
-                // The lock was granted, but the result arrived first.
-                case .lock(.success(let lease)): if lease.collect() { await lease.release() }
+                case .result(let decision?) where firstOutcome == nil: firstOutcome = .success(.resolved(decision))
+                case .lock(let lease) where firstOutcome == nil: firstOutcome = lease.map { .lockAcquired($0) }
+                // The lock was granted, but the result arrived first. The client may already have given the grant back.
+                case .lock(.success(let lease)):
+                    let needsRelease = lease.collect()
+                    if needsRelease { await lease.release() }
+                // An outcome is already known, or the result is not being watched and the wait for the lock continues.
                 case .lock, .result: break
                 }
-                if role != nil { group.cancelAll() }
+                if firstOutcome != nil { group.cancelAll() }
             }
-            return role ?? .failure(.cancelled(path))
+            return firstOutcome ?? .failure(.cancelled(path))
         }
-        return try role.get()
+        return try outcome.get()
     }
 
     /// Waits for a new result or a shared failure. Returns `nil` if the task is cancelled.
     private func waitForResult(_ call: Call) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision? {
         var cursor = ChangeCursor()
-        var fired = Watch?.none
-        return try await cursor.next(&fired) { fired async throws(ZooKeeperError) in
-            // A change usually ends the wait, and the server would keep another watch until the result is removed.
-            if let fired, let decision = call.decision(for: try await readResult()) { return (decision, fired) }
+        var cursorState = Watch?.none
+        return try await cursor.next(&cursorState) { previousWatch async throws(ZooKeeperError) in
+            // After a change, first read without a watch. A change usually ends the wait, and the server would keep
+            // another watch until the result is removed.
+            if let firedWatch = previousWatch, let decision = call.decision(for: try await readResult()) {
+                return (decision, firedWatch)
+            }
             let (snapshot, watch) = try await calls.resultWatches.perform("watch", on: result, with: client) {
                 () async throws(ZooKeeperError) in
                 try await watchResult()
             }
-            fired = watch
+            previousWatch = watch
             return (call.decision(for: snapshot), watch)
         }
     }

@@ -204,7 +204,7 @@ public struct RunOnce: Sendable {
         _ compute: (Lease) async throws -> [UInt8]
     ) async throws -> [UInt8] {
         try plan.validate("run once", on: path)
-        var unplaced = plan
+        var planWithoutPlace = plan
         var plan = plan
         // The first check counts as waiting too, because the reads of a stampede would delay every other lock.
         var place = try plan.takePlace(at: lock.path, on: client, metrics: lock.queue.metrics)
@@ -220,13 +220,18 @@ public struct RunOnce: Sendable {
             case .resolved(let decision):
                 if let value = try value(of: decision) { return value }
             case .lockAcquired(let lease):
+                // A holder no longer counts as waiting.
                 place.take()?.leave()
                 if let value = try await run(compute, call, plan, holding: lease, isolation: isolation) { return value }
-                if lease.holder.isReturned || lease.contender.ticket.plan.collector == nil { unplaced.collector = nil }
-                plan = unplaced
+                // The lock was lost or given back before the computation began, so wait again. A call gives back at
+                // most one grant, and a plan without a collector records that it has done so, here or in the queue.
+                let hasGivenBackGrant = lease.holder.isReturned || lease.contender.ticket.plan.collector == nil
+                if hasGivenBackGrant { planWithoutPlace.collector = nil }
+                plan = planWithoutPlace
                 // After the deadline, one more try finds out what the obstacle is.
-                if plan.hasExpired, exchange(&isLastTry, with: true) {
-                    throw Timeout(path: lock.path).error(of: client)
+                if plan.hasExpired {
+                    if isLastTry { throw Timeout(path: lock.path).error(of: client) }
+                    isLastTry = true
                 }
             }
         }

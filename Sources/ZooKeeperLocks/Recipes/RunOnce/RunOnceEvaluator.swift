@@ -57,11 +57,17 @@ struct RunOnceEvaluator: Sendable {
     /// - Parameter isExpired: Whether the time to live has passed. It is ignored unless ``dependsOnTime(_:)`` returns
     ///   `true`.
     func decision(for snapshot: RunOnceSnapshot, isExpired: Bool) -> Decision {
-        switch snapshot.record?.kind {
-        case _ where !matches(snapshot.record?.fingerprint):
-            snapshot.record?.reservesPath == true && !(isExpired && dependsOnTime(snapshot)) ? .mismatch : .compute
-        case .value(let bytes): isExpired && dependsOnTime(snapshot) ? .compute : .value(bytes)
+        var isTooOld: Bool { isExpired && dependsOnTime(snapshot) }
+        guard matches(snapshot.record?.fingerprint) else {
+            let belongsToAnotherRequest = snapshot.record?.reservesPath == true && !isTooOld
+            return belongsToAnotherRequest ? .mismatch : .compute
+        }
+        return switch snapshot.record?.kind {
+        case .value(let bytes): isTooOld ? .compute : .value(bytes)
+        // A failure applies only to the callers that made their first read before it was stored.
         case .failure(let description) where snapshot.zxid > baseline: .failure(description, by: snapshot.record?.owner)
+        // The computation began with a record at least as new as the caller's first read, so it missed only later
+        // invalidations.
         case .superseded(let bytes, let basis) where acceptsSuperseded && baseline <= basis: .value(bytes)
         case .failure, .started, .invalidated, .superseded, nil: .compute
         }

@@ -19,12 +19,17 @@ final class SharedRequests<Value: Sendable>: Sendable {
     /// The calls that wait for the next request, for each path that has one in flight.
     private let waiting = Locked<[NodePath: [Call]]>([:])
 
+    /// Sends `request` if none is in flight for `path`. Otherwise, waits for the result of the next one.
     func perform(_ operation: String, on path: NodePath, with client: ZooKeeperClient, _ request: @escaping Request)
         async throws(ZooKeeperError) -> Value
     {
         let call = Call()
         let isFirst = waiting.withLock { waiting in
-            guard waiting[path]?.append(call) == nil else { return false }
+            // A path has an entry, even an empty one, for as long as it has a request in flight.
+            if let entry = waiting.index(forKey: path) {
+                waiting.values[entry].append(call)
+                return false
+            }
             waiting[path] = []
             return true
         }
@@ -50,9 +55,11 @@ final class SharedRequests<Value: Sendable>: Sendable {
         return min(ZooKeeperClient.deadline ?? limit, limit)
     }
 
+    /// Sends one request for all calls that are still waiting, if there are any.
     private func sendNext(_ request: @escaping Request, for path: NodePath, with client: ZooKeeperClient) {
         let calls = waiting.withLock { waiting in
             let calls = waiting[path, default: []].filter { $0.wait.interruption == nil }
+            // An empty entry shows later calls that a request is in flight.
             waiting[path] = calls.isEmpty ? nil : []
             return calls
         }
