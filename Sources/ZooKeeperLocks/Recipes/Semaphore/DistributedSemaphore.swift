@@ -128,6 +128,7 @@ public struct DistributedSemaphore: Sendable {
         guard let transition else {
             return try await queue.acquire(following: plan, onPosition: onPosition, file: file, line: line)
         }
+        // The queue would validate the timeout too late, because a transition can send requests before it joins.
         try plan.validate(on: path)
         return try await transition.acquire(count, queue, plan, onPosition: onPosition, file: file, line: line)
     }

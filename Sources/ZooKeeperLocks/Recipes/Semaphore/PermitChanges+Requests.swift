@@ -6,9 +6,10 @@ extension PermitChanges {
         let nodes = sequence(first: path, next: \.parent).dropFirst().compactMap { try? $0.appending(nodeName) }
         var changes = Self()
         try await BulkReader(client: client).read(Array(nodes)) {
-            ($0, 0)
+            (path: $0, size: 0)
         } body: { _, data, _ in
             if let ancestor = Self(data) { changes.inherit(from: ancestor) }
+            // Continue with the next ancestor.
             return true
         }
         return changes

@@ -15,6 +15,7 @@ extension PermitReserve {
                     try await client.ensureUsablePathExists(path, data: ParentData.semaphore(total), acl: acl)
                     continue
                 }
+                // The path exists, but stores no number of permits yet.
                 if data.isEmpty {
                     try await client.set(path, data: ParentData.semaphore(total), version: stat.version)
                     continue
@@ -25,9 +26,12 @@ extension PermitReserve {
                 var transaction = Transaction()
                 let label = "reserved until zklock change sets \(total - count) permits, or restores \(total)"
                 let node = path.appending(unchecked: name(count - reserve.permits))
+                // The placeholder keeps the reserve visible after a faulty log replay; see `ReplayProtection`.
                 transaction.addPlaceholder(at: node)
                 transaction.create(node, data: Owner.current(label: label).data, acl: acl)
+                // Raise the version, so that only one of several concurrent reservations succeeds.
                 transaction.set(path, data: data, version: stat.version)
+                // The next iteration lists the new reserve and returns it.
                 try await client.commit(transaction)
             } catch {
                 // Another client wrote first, or the response was lost. The next iteration reads the current state.

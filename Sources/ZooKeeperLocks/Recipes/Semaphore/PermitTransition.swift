@@ -35,6 +35,9 @@ final class PermitTransition: Sendable {
         state = Locked(State(stored: previous))
     }
 
+    /// Acquires permits out of the total that the path stores, which can be the previous number or the new one. If that
+    /// total exceeds the new number, the excess is reserved first.
+    ///
     /// - Parameter queue: The queue, configured to request `count` permits out of the new total.
     func acquire(
         _ count: Int, _ queue: LockQueue, _ plan: CallPlan,
@@ -48,21 +51,30 @@ final class PermitTransition: Sendable {
             ParentData.semaphore(try await initialPermits(queue))
         }
         while true {
-            let (stored, known) = state.withLock { ($0.stored, $0.reserve) }
+            let (stored, knownReserve) = state.withLock { ($0.stored, $0.reserve) }
             do throws(LockError) {
                 // The path does not have that many permits yet, and waiting for them would block all later contenders.
                 guard count <= stored else {
                     throw .permitsDisagree(queue.path, expected: permits, found: try await storedPermits(queue, plan))
                 }
-                var reserve = known
-                if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, plan) }
+                var reserve = knownReserve
+                let needsReserve = stored > permits
+                if needsReserve, reserve == nil { reserve = try await reserveExcess(stored, queue, plan) }
                 var policy = queue.policy
                 policy.permits = stored
                 let lease = try await LockQueue(queue, policy: policy, configuration: configuration)
                     .acquire(following: plan.collectedByBody, onPosition: onPosition, file: file, line: line)
-                let isCovered = try await stored <= permits ? true : isCovered(lease, by: reserve, queue, plan)
-                if isCovered, lease.holder.receive(for: plan.collector) { return lease }
-                if !lease.collect() || lease.contender.ticket.plan.collector == nil { plan = plan.afterReturnedGrant }
+                var isWithinLimit = true
+                if needsReserve { isWithinLimit = try await isCovered(lease, by: reserve, queue, plan) }
+                if isWithinLimit {
+                    let isReceived = lease.holder.receive(for: plan.collector)
+                    if isReceived { return lease }
+                }
+                // The reserve is missing, or the lease was lost or given back, so start again. A call gives back at
+                // most one grant, and a plan without a collector records that it has done so, here or in the queue.
+                let isCollected = lease.collect()
+                let hasGivenBackGrant = !isCollected || lease.contender.ticket.plan.collector == nil
+                if hasGivenBackGrant { plan = plan.afterReturnedGrant }
                 state.withLock { $0.reserve = nil }
                 await lease.release()
             } catch {
@@ -77,6 +89,7 @@ final class PermitTransition: Sendable {
                     if found == nil || found == stored { throw error }
                 default: throw error
                 }
+                // Try again only if the path stores the other number of this transition.
                 guard let found, found != stored, found == permits || found == previous else {
                     throw counted(.permitsDisagree(queue.path, expected: permits, found: found), queue, plan)
                 }
@@ -130,11 +143,14 @@ final class PermitTransition: Sendable {
         return reserve
     }
 
+    /// Returns whether `lease` is still held and `reserve` still exists, which shows that the grant counted the
+    /// reserve. After `false`, the caller rejoins the queue.
     private func isCovered(
         _ lease: Lease, by reserve: PermitReserve?, _ queue: LockQueue, _ plan: CallPlan
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
+            // Without a timeout, the retries end when the lease is lost.
             let exists = try await plan.perform(
                 with: queue.client, on: queue.path, holding: plan.timeout == nil ? lease : nil
             ) { () async throws(ZooKeeperError) in
@@ -143,8 +159,10 @@ final class PermitTransition: Sendable {
             }
             return exists && lease.isHeld
         } catch {
-            guard lease.collect() else { return false }
-            // The lost lease was never returned to the caller, so rejoin the queue instead of throwing.
+            // The caller has never received a lease that was given back or lost, so rejoin the queue instead of
+            // throwing.
+            let wasGivenBack = !lease.collect()
+            if wasGivenBack { return false }
             if case .lost = error { return false }
             await lease.release()
             throw error
