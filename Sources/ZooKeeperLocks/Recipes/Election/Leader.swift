@@ -114,6 +114,8 @@ extension Leaders.Iterator.State {
         }
     }
 
+    /// Reads and watches the leader `head`. Throws `noNode` if it is no longer the leader, so that the caller starts
+    /// again.
     private func read(_ head: ContenderName) async throws(ZooKeeperError) -> (Leader, Watch) {
         let node = path.appending(unchecked: head.string)
         do throws(ZooKeeperError) {

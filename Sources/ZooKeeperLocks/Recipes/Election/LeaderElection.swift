@@ -173,7 +173,8 @@ public struct LeaderElection: Sendable {
     ) async throws {
         var backoff = TermBackoff()
         while !client.mustStopCurrentTask {
-            var elected = ContinuousClock.now
+            // If the campaign fails, its own length counts as the term when the pause is chosen.
+            var termStart = ContinuousClock.now
             do {
                 try await client.run(
                     { try await runTerm(of: $0, lead) }, .unlimited, isolation: isolation,
@@ -181,17 +182,17 @@ public struct LeaderElection: Sendable {
                         plan -> LockQueue.BodyLease in
                         let grant = try await campaign(
                             plan, resignsOnRequest: options.revocationGracePeriod != nil, file: file, line: line)
-                        elected = .now
+                        termStart = .now
                         return grant
                     })
             } catch LockError.lost(path, _, token: _) {
-                // Rejoin the election.
+                // Rejoin the election. The pattern matches only this election's `path`, not the loss of another lock.
             } catch  where client.isOrderlyStop(error) {
                 return
             } catch  where client.behavior.waitsForChroot(after: error) {
                 await client.sleepWithoutChroot(error)
             }
-            let pause = backoff.pause(afterTermOf: .now - elected)
+            let pause = backoff.pause(afterTermOf: .now - termStart)
             if backoff.shouldWarn { TermReporter(self).reportShortTerms(backoff.shortTerms, pause: pause) }
             if pause > .zero { await client.sleep(for: pause) }
         }
@@ -202,20 +203,21 @@ public struct LeaderElection: Sendable {
         // This candidate may have been elected only because another candidate on the same client resigned for the
         // shutdown. It may also have been asked to resign while it was waiting.
         guard !isShuttingDown, !mustResign else { return }
-        let limit = options.revocationGracePeriod.map { period in
+        let graceTimer = options.revocationGracePeriod.map { period in
             let body = RunningBody.enclosing.last?.body
             return lease.whenRevoked {
                 try await Task.sleep(for: period.bounded)
                 body?.cancel()
             }
         }
-        defer { limit?.cancel() }
+        defer { graceTimer?.cancel() }
         do {
             try await lead(lease)
         } catch  where mustResign || lease.currentLoss() != nil {
             // Treat any error from `lead` as a result of stopping it. If the lease is lost, the caller throws that.
             TermReporter(self).reportLateError(error)
         } catch  where client.behavior.survivesLeaderErrors {
+            // An error during a cancellation or a shutdown does not count as the leader's failure either.
             guard !client.mustStopCurrentTask else { return TermReporter(self).reportLateError(error) }
             TermReporter(self).reportFailure(error, in: lock.queue.metrics)
         }

@@ -72,9 +72,9 @@ extension LeaderElection {
     private func publishLeaders(to continuation: Views.Continuation) async -> LeaderView? {
         var last: LeaderView?
         do {
-            // Only the consumer knows whether a shutdown applies to it.
-            var leaders = leaders.makeAsyncIterator()
-            while let leader = try await leaders.nextDespiteShutdown() {
+            var iterator = leaders.makeAsyncIterator()
+            // Continue during a shutdown, because only the task that consumes the views knows whether it must stop.
+            while let leader = try await iterator.nextDespiteShutdown() {
                 let view = LeaderView(leader: leader, isStale: false)
                 continuation.yield(view)
                 last = view
