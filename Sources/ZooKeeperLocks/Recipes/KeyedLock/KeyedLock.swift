@@ -39,9 +39,9 @@ public struct KeyedLock: Sendable {
         var configuration = QueueConfiguration(options, for: .keyedLock)
         configuration.keyedParent = path
         configuration.isWithinRecipe = true
-        // Escaping can triple the length of a key, and a contender's name follows it.
-        try configuration.validate(
-            for: path, reservedNameLength: 3 * Self.maximumKeyLength + 129, operation: "keyed lock")
+        // Escaping can triple the length of a key, and a slash and a contender's name follow it.
+        let reservedNameLength = 3 * Self.maximumKeyLength + 1 + LockQueue.reservedNameLength
+        try configuration.validate(for: path, reservedNameLength: reservedNameLength, operation: "keyed lock")
         if let failure = options.acl.queueAccessFailure { throw failure.error(operation: "keyed lock", path: path) }
         // This also creates the metrics before the first call, so that a monitoring system sees them increase.
         template = try LockQueue(
