@@ -96,15 +96,17 @@ public struct MultiLock: Sendable {
             first, client: client, configuration: configuration, policy: policy, operation: operation)
         queues = LockTicket.Queues(self.paths, stripes: stripes)
         // Validate a placeholder transaction that has the same size as the real one.
+        let uuidLength = 36
         let entry = JointEntry(
-            into: self.paths, prefix: policy.prefix(uuid: String(repeating: "0", count: 36)),
+            into: self.paths, prefix: policy.prefix(uuid: String(repeating: "0", count: uuidLength)),
             record: Owner.record(configuration), acl: options.acl)
         if let problem = entry.request.validationError {
+            // A single path needs no transaction. Otherwise, the transaction has one operation for each path, and then
+            // a few on a temporary znode, whose problems are reported for the last path.
+            let failedIndex = self.paths.count == 1 ? 0 : problem.failedOperation
+            let failedPath = failedIndex.map { self.paths[min($0, self.paths.count - 1)] }
             throw ZooKeeperError(
-                problem.code, operation: operation,
-                path: (self.paths.count == 1 ? 0 : problem.failedOperation).map {
-                    self.paths[min($0, self.paths.count - 1)]
-                },
+                problem.code, operation: operation, path: failedPath,
                 detail: "cannot acquire \(self.paths.count) locks in one transaction: \(problem.detail)")
         }
     }
