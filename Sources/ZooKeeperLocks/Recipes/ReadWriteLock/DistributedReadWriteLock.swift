@@ -186,11 +186,12 @@ public struct DistributedReadWriteLock: Sendable {
         func joinOrAcquire(
             _ plan: CallPlan, onlyIfAvailable: Bool, file: String, line: Int
         ) async throws(LockError) -> LockQueue.BodyLease {
-            try await queue.joinOrAcquire(
-                plan,
-                mayOutlastScope: queue.configuration.isReentrant && client.behavior.letsStartedTasksWait
-                    && enclosingLease == nil, file: file, line: line
-            ) { _ async throws(LockError) in
+            // A task that a body has started inherits its reentrant scope. If no holder awaits this task, that scope
+            // can end while the task waits, so the wait is not a deadlock.
+            let mayOutlastScope =
+                queue.configuration.isReentrant && client.behavior.letsStartedTasksWait && enclosingLease == nil
+            return try await queue.joinOrAcquire(plan, mayOutlastScope: mayOutlastScope, file: file, line: line) {
+                _ async throws(LockError) in
                 guard onlyIfAvailable else { return try await acquire(plan, onPosition: nil, file: file, line: line) }
                 // If a nested reader is blocked by a writer, report the lock as unavailable instead of throwing
                 // `wouldDeadlock`.
