@@ -284,12 +284,13 @@ public struct StripedLock: Sendable {
     ) async throws(LockError) -> HeldKeys {
         let enclosing = HeldKeys.enclosing(at: path, on: client)
         let expected = expectedLayout()
-        // Joining needs no round trip, so even a very short timeout applies.
-        if timeout.map({ $0 > .zero }) ?? true, let outer = HeldKeys.joinable(for: keys, among: enclosing),
-            outer.layout == expected,
+        // `plan` can reduce a timeout that is too short for a round trip to zero. Joining needs no round trip, so it
+        // uses the caller's own `timeout`.
+        let waits = timeout.map { $0 > .zero } ?? true
+        if waits, let outer = HeldKeys.joinable(for: keys, among: enclosing), outer.layout == expected {
+            // Joining returns `nil` if the enclosing lease has been released in the meantime.
             let joined = try await outer.join(keys, CallPlan(within: timeout), file: file, line: line)
-        {
-            return joined
+            if let joined { return joined }
         }
         let grant = try await acquire(keys, expected, plan, onPosition: nil, file: file, line: line)
         return HeldKeys(keys, at: path, layout: grant.layout, lease: grant.lease)
