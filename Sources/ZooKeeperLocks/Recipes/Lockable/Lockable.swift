@@ -109,6 +109,7 @@ extension Lockable {
         _ body: (Grant) async throws -> sending R
     ) async throws -> sending R? {
         if let recipe = self as? any LockRecipe {
+            let onlyTries = timeout == nil
             return try await recipe.client.runIfAvailable(
                 { (lease: Lease) in
                     // A recipe's `Grant` is `Lease`, so the cast cannot fail.
@@ -116,11 +117,13 @@ extension Lockable {
                     return try await body(grant)
                 }, timeout ?? .zero, isolation: isolation,
                 acquire: { plan async throws(LockError) in
-                    try await timeout == nil
+                    try await onlyTries
                         ? recipe.joinOrTry(plan, file: file, line: line)
                         : recipe.joinOrAcquire(plan, file: file, line: line)
                 })
         }
+        // Another conforming type, such as a test double, reports a busy lock by throwing a timeout. Tracing treats
+        // that as an ordinary result, but not the timeouts of the waits in `body`.
         var isAcquired = false
         do {
             return try await LockSpan.whileExpectingTimeout(true, isolation: isolation) {
