@@ -32,7 +32,7 @@ struct CalendarRule: Sendable {
         let clock = LocalClock(timeZone)
         guard repeatsHourly else {
             // Foundation's results depend on where its search starts, if that is on a matching day.
-            let start = components.hour == nil ? clock.searchStart(for: time) : time - 2 * 86_400_000
+            let start = components.hour == nil ? clock.searchStart(for: time) : time - 2 * Milliseconds.day
             return matches(after: start).lazy.map(clock.firstInstant).first { $0 > time }
         }
         return clock.nextOccurrence(after: time) { local in matches(after: local).first { $0 > local } }

@@ -4,6 +4,14 @@ package import FoundationEssentials
 package import Foundation
 #endif
 
+/// Units of time in milliseconds, in which jobs store and calculate their times.
+enum Milliseconds {
+    static let second: Int64 = 1000
+    static let minute: Int64 = 60_000
+    static let hour: Int64 = 3_600_000
+    static let day: Int64 = 86_400_000
+}
+
 extension Date {
     package init(milliseconds: Int64) { self.init(timeIntervalSince1970: Double(milliseconds) / 1000) }
 

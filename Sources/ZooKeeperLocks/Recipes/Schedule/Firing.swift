@@ -104,6 +104,8 @@ package struct Firing: Hashable, Sendable {
         return Outcome(verdict: verdict, doubts: doubts.compactMap(\.self))
     }
 
+    /// Returns why the firing must not run, or `nil` if the job's state has nothing against it.
+    ///
     /// The job may have been run with another schedule, so any attempt whose time is in this period belongs to it.
     private func verdict(in state: JobState, lock: LockState) -> Verdict? {
         let times = period.times
@@ -114,10 +116,13 @@ package struct Firing: Hashable, Sendable {
         }
         if lock == .busy(isRunning: true), let latest = state.attempts.last {
             guard times.contains(latest.scheduled) else {
-                return .blocked(by: JobRun(latest, isHeld: true), isRepeat: latest.request?.number == 0)
+                let isRepeat = latest.request?.number == JobRequest.runnersOwnNumber
+                return .blocked(by: JobRun(latest, isHeld: true), isRepeat: isRepeat)
             }
+            // An attempt that an operator has stopped still holds the lock, but is only ending.
             if latest.stop == nil { return .running }
         }
+        // A requested run starts despite a stop, a pause or an attempt of a later period.
         guard requester == nil else { return nil }
         if let record, record.isPeriodStopped, times.contains(record.scheduled) {
             return .stopped(record.stop?.summary)

@@ -64,10 +64,12 @@ extension Lease {
     func limitHold(to limit: Duration, on clock: any JobClock) -> Task<Void, any Error> {
         let limit = limit.bounded
         let start = clock.now.milliseconds
-        let tenth = limit / 10
+        // The holder is warned this long before the limit, and has as long after it to stop.
+        let margin = limit / 10
+        let pollingInterval = Duration.milliseconds(50)
         return Task.detached { [contender] in
             func wait(until time: Int64) async throws {
-                while clock.now.milliseconds < time { try await Task.sleep(for: .milliseconds(50)) }
+                while clock.now.milliseconds < time { try await Task.sleep(for: pollingInterval) }
             }
             var end = start + limit.milliseconds
             var progress = Uptime?.none
@@ -75,21 +77,23 @@ extension Lease {
             while true {
                 let now = clock.now.milliseconds
                 let latest = contender.withHoldState(\.lastProgress)
+                // A progress report restarts the limit.
                 if latest != progress {
                     end = now + limit.milliseconds
                     progress = latest
                     hasWarned = false
                 }
-                if now >= end - tenth.milliseconds, !exchange(&hasWarned, with: true) {
-                    contender.notify(.holdEnds(.now + tenth))
+                if now >= end - margin.milliseconds, !hasWarned {
+                    hasWarned = true
+                    contender.notify(.holdEnds(.now + margin))
                 }
                 if now >= end { break }
-                try await Task.sleep(for: .milliseconds(50))
+                try await Task.sleep(for: pollingInterval)
             }
             contender.endEarly(.heldTooLong)
-            let endOfGrace = clock.now.milliseconds + tenth.milliseconds
+            let endOfGrace = clock.now.milliseconds + margin.milliseconds
             // The body needs real time to stop, however fast the clock runs.
-            try await Task.sleep(for: min(tenth, Contender.stopGracePeriod))
+            try await Task.sleep(for: min(margin, Contender.stopGracePeriod))
             try await wait(until: endOfGrace)
             contender.forceRelease(after: limit)
         }

@@ -37,7 +37,9 @@ final class JobGauges: Sendable {
         observer?.cancel()
     }
 
-    /// The gauges keep their values until the job is removed, so that a job without instances becomes overdue.
+    /// The gauges keep their values until the job is removed, so that a job without instances becomes overdue. After the
+    /// last instance, a task therefore watches for the removal, unless the client is shutting down or too many tasks
+    /// already do so.
     func removeInstance(of path: NodePath, client: ZooKeeperClient) {
         let isShuttingDown = client.isShuttingDown
         jobs.withLock { jobs in
@@ -45,6 +47,7 @@ final class JobGauges: Sendable {
             guard jobs[path]?.instances == 0, !isShuttingDown,
                 jobs.values.count(where: { $0.removalObserver != nil }) < Self.maximumObservers
             else { return }
+            // The observer can wait indefinitely, so it must not keep the client alive.
             jobs[path]?.removalObserver = Task.detached { [weak client] in
                 let node = path.appending(unchecked: JobControlRecord.nodeName)
                 while !Task.isCancelled, let (stat, watch) = await Self.watch(node, client) {
@@ -63,13 +66,15 @@ final class JobGauges: Sendable {
         }
     }
 
+    /// Ends the calling task's watch for the job's removal, and destroys the job's gauges if it was removed.
     private func endObservation(of path: NodePath, isRemoved: Bool) {
         jobs.withLock { jobs in
+            // A new instance has taken the gauges over if it has cancelled this observer, or is about to.
             guard !Task.isCancelled, let job = jobs[path], job.instances == 0 else { return }
             jobs[path]?.removalObserver = nil
             guard isRemoved else { return }
             jobs[path] = nil
-            // Not every backend can remove a series.
+            // Not every backend can remove a series, so do not leave one that reports a failure or a pause.
             for name in [Name.lastFailed, .paused] { job.gauges[name]?.record(0) }
             for gauge in job.gauges.values { gauge.destroy() }
         }

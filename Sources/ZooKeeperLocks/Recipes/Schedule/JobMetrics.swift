@@ -64,6 +64,7 @@ struct JobMetrics: Sendable {
         let hasEnded = record?.outcome != .running
         let isCancelled = record?.isCancelled == true
         gauges.set(.lastDuration, of: path, to: seconds(record?.duration), replacing: hasEnded)
+        // A cancelled attempt is not a failure. An operator's stop marks it as cancelled while it is still running.
         let hasFailed = record?.outcome == .failed && !isCancelled
         gauges.set(.lastFailed, of: path, to: hasFailed ? 1 : 0, replacing: hasEnded || isCancelled)
         #endif

@@ -37,7 +37,7 @@ struct JobPolicy: Sendable {
     private var finishedPeriod: Int64?
     private var hasControl = false
     /// Until this time, the instance's clock is known to be wrong.
-    private var wrongUntil: Int64?
+    private var clockIsWrongUntil: Int64?
     /// The latest attempt that was found without an outcome while this instance held the lock.
     private var interruptedHolder: String?
     private var notices: [JobNotice] = []
@@ -55,6 +55,7 @@ struct JobPolicy: Sendable {
 
     // MARK: Deciding
 
+    /// Collects the notices about what has changed, and decides on a pending request or else on the current period.
     mutating func decide(_ job: Situation) -> Decision {
         let pause = activity.pauseTimes(in: job.control, at: job.now)
         notices += skipped.accountForEndedPeriods(job, pause: pause)
@@ -62,9 +63,10 @@ struct JobPolicy: Sendable {
         report(activity.update(from: job.control, at: job.now))
         checkForInterruption(job)
 
-        if let wrongUntil, job.now < wrongUntil { return .wait(until: wrongUntil) }
+        if let clockIsWrongUntil, job.now < clockIsWrongUntil { return .wait(until: clockIsWrongUntil) }
         if let request = job.control?.request {
             let decision = decide(request, at: job.now)
+            // Only the instance that holds the lock really starts the run.
             if job.holdsLock, case .run(let requested, _) = decision {
                 reportPeriod(passedOverBy: requested, job, pause: pause)
             }
@@ -85,14 +87,16 @@ struct JobPolicy: Sendable {
         return .run(JobPeriod(start: start, end: schedule.next(after: start)), request: request)
     }
 
+    /// Decides whether the current period gets an attempt now, later or not at all.
     private mutating func decide(_ period: JobPeriod, _ job: Situation, pause: JobControlRecord.PauseTimes?) -> Decision
     {
         let previous = job.record?.scheduled == period.start ? job.record : nil
         let isStarted = previous != nil
-        // Only the lock shows whether the attempt is still running.
+        // Only the lock shows whether the attempt is still running, and `run` acquires it before deciding again.
         if let previous, previous.outcome == .running, interruptedHolder != previous.holder { return .run(period) }
 
         if let record = job.record, !record.allowsAttempt(for: period.start, maximumAttempts: options.maximumAttempts) {
+            // Remember that the period needs no further attempt, in case the record is deleted.
             if isStarted { finishedPeriod = period.start }
             if let warning = record.warning(ifAheadOf: period) {
                 report(skipped.once(.recordIsAhead(warning), for: period))
@@ -100,20 +104,23 @@ struct JobPolicy: Sendable {
             return .wait(until: period.end)
         }
         guard finishedPeriod != period.start else { return .wait(until: period.end) }
+        // An instance is active whenever the job is not paused.
         guard let activeSince = activity.activeSince else { return skip(period, .paused, isStarted: isStarted) }
 
         let due = dueTime(of: period, announced: job.control?.timetable)
         let isLate = options.maximumLateness.map { .milliseconds(job.now - due) > $0 } ?? false
         let wasMissed = !isStarted && due < activeSince
+        // A period from before this schedule replaced the previous one is neither made up nor reported.
         if wasMissed, job.isBeforeSchedule(period) { return .wait(until: period.end) }
         if wasMissed, !options.makesUpMissedPeriod {
             if pause?.contains(due) == true { return skip(period, .paused, isStarted: false) }
+            // An instance that was active in time may still run the period, once the lock is free.
             guard isLate || skipped.isKnownToBeMissed(period, at: job.now) else { return .checkLock(period) }
             return skip(period, .missed, isStarted: false)
         }
         if isLate { return skip(period, .late, isStarted: isStarted) }
 
-        // After a crash, the session timeout has already provided a delay.
+        // Only a failure delays the next attempt. After a crash, the session timeout has already provided a delay.
         guard let previous, previous.outcome == .failed, previous.isCancelled != true else { return .run(period) }
         let time = retryTime(after: previous, in: period, activeSince: activeSince, at: job.now)
         return job.now < time ? .wait(until: min(time, period.end ?? .max)) : .run(period)
@@ -128,7 +135,9 @@ struct JobPolicy: Sendable {
         return max(period.due, due)
     }
 
-    /// A request can complete the next period during its delay, which ends the current one even if it has not been attempted.
+    /// Reports the current period as skipped if it has had no attempt, and the requested run is for a later one.
+    ///
+    /// With jitter, the next period can be requested while it is waiting for its delay. Completing it ends the current one.
     private mutating func reportPeriod(
         passedOverBy requested: JobPeriod, _ job: Situation, pause: JobControlRecord.PauseTimes?
     ) {
@@ -147,11 +156,13 @@ struct JobPolicy: Sendable {
 
     // MARK: Retries
 
+    /// Returns when this instance may retry a failed attempt. The time is chosen once, so that later reads do not
+    /// postpone it.
     private mutating func retryTime(after attempt: JobRecord, in period: JobPeriod, activeSince: Int64, at now: Int64)
         -> Int64
     {
         if let retry, retry.holder == attempt.holder { return retry.time }
-        // The other instance's clock may differ, so use its time only for a failure that this one has not seen.
+        // The other instance's clock may differ, so use its time only for a failure from before this one was active.
         let end = attempt.started + (attempt.duration ?? 0)
         let failureTime = end < activeSince ? end : now
         let time = failureTime + retryDelay(in: period, afterFailures: attempt.countedAttempts)
@@ -185,7 +196,7 @@ struct JobPolicy: Sendable {
 
     /// Stops this instance from making attempts until its clock is corrected or its next period is due.
     mutating func recordWrongClock(at now: Int64) {
-        wrongUntil = timeline.position(at: now).next.map(timeline.dueTime) ?? now + 3_600_000
+        clockIsWrongUntil = timeline.position(at: now).next.map(timeline.dueTime) ?? now + Milliseconds.hour
     }
 
     /// Converts the times that were read from the clock before it was set forwards by `correction`.
@@ -194,7 +205,7 @@ struct JobPolicy: Sendable {
         activity.correctClock(by: correction)
         retry?.time += correction
         finishedPeriod = nil
-        wrongUntil = nil
+        clockIsWrongUntil = nil
     }
 
     /// Removing a job also deletes its pause and its failed attempts, which must not start a run.

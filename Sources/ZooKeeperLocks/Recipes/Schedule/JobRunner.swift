@@ -14,6 +14,12 @@ struct JobRunner {
     /// How often an instance that cannot set a watch reads the control znode, in milliseconds.
     private static let pollingInterval: Int64 = 10_000
 
+    /// What has happened first during an attempt.
+    private enum FirstEvent {
+        case operatorStopped(summary: String)
+        case bodyEnded
+    }
+
     private let job: ScheduledJob
     private let origin: (file: String, line: Int)
     /// Whether the instance stays available for requested runs after the schedule's last period.
@@ -38,6 +44,7 @@ struct JobRunner {
     private var store: JobStore { job.ledger.store }
     private var isStopping: Bool { job.client.mustStopCurrentTask }
 
+    /// Takes part in the job until the instance must stop or has nothing more to do.
     mutating func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
         reporter.metrics.addInstance()
         defer { reporter.metrics.removeInstance(of: job.client) }
@@ -51,6 +58,7 @@ struct JobRunner {
             } catch LockError.lost {
                 // The loss has been logged. The next pass finds out whether the period must be repeated.
             } catch let error as LockError where error.isTimeout {
+                // Recording an attempt's outcome is the only step of a pass that has a timeout.
                 reporter.log(
                     .warning,
                     "the outcome of a scheduled job has not been recorded yet; if the session ends first, the period may run again"
@@ -70,7 +78,8 @@ struct JobRunner {
         policy.beginRead(at: readClock())
         let (control, watch, record) = try await read()
         let (decision, timetable, now) = decide(record, control.value, holdsLock: false)
-        let limit = watch == nil ? now + Self.pollingInterval : .max
+        let mustPoll = watch == nil
+        let latestWakeUp = mustPoll ? now + Self.pollingInterval : .max
         switch decision {
         case .run:
             let lock = job.lock
@@ -82,17 +91,18 @@ struct JobRunner {
                         lease: try await lock.acquire($0, file: origin.file, line: origin.line), preparesWork: true)
                 })
         case .reject(let request, let reason):
-            guard try await change(control, { $0.reject(request, reason: reason) }) else { break }
-            reporter.log(.warning, "a requested run was rejected: \(reason)")
+            let isRejected = try await change(control) { $0.reject(request, reason: reason) }
+            if isRejected { reporter.log(.warning, "a requested run was rejected: \(reason)") }
         case .wait(let time):
-            // After a conflict, the watch ends the sleep immediately.
-            if timetables.needsPublishing(timetable, over: control.value, at: now),
-                try await change(control, { $0.timetable = timetable })
-            {
-                timetables.recordPublished(timetable)
+            if timetables.needsPublishing(timetable, over: control.value, at: now) {
+                // After a conflict, the watch ends the sleep immediately.
+                let isPublished = try await change(control) { $0.timetable = timetable }
+                if isPublished { timetables.recordPublished(timetable) }
             }
-            guard time != nil || outlivesSchedule else { return false }
-            var wakeUp = min(time ?? now + 86_400_000, limit)
+            let hasMoreDates = time != nil
+            guard hasMoreDates || outlivesSchedule else { return false }
+            var wakeUp = min(time ?? now + Milliseconds.day, latestWakeUp)
+            // Wake up earlier if the published timetable has yet to get this instance's jitter.
             if let publication = timetables.timeToAddDelay(of: timetable, to: control.value?.timetable),
                 publication > now
             {
@@ -100,13 +110,16 @@ struct JobRunner {
             }
             await sleep(until: wakeUp, orChangeOf: watch)
         case .checkLock(let period):
+            // Another instance may still run the period while the lock is busy. A failed listing counts as a free lock.
             let queue = try? await perform { [job] () async throws(ZooKeeperError) in
                 try await job.client.childrenAndWatch(job.path)
             }
             let isBusy = queue?.names.contains { ContenderName($0) != nil } ?? false
-            let checked = readClock()
-            let time = policy.recordLock(isBusy: isBusy, in: period, at: checked)
-            if time > checked { await sleep(until: min(time, limit), orChangeOf: watch, queue?.watch) }
+            let checkTime = readClock()
+            let nextDecision = policy.recordLock(isBusy: isBusy, in: period, at: checkTime)
+            if nextDecision > checkTime {
+                await sleep(until: min(nextDecision, latestWakeUp), orChangeOf: watch, queue?.watch)
+            }
         }
         return true
     }
@@ -123,6 +136,9 @@ struct JobRunner {
         }
     }
 
+    /// Reads and watches the control znode, and then reads the job's record.
+    ///
+    /// The watch is `nil` if the session has too many watches, in which case the caller must poll.
     private func read() async throws -> (Stored<JobControlRecord>, Watch?, JobRecord?) {
         try await perform { [store] () async throws(ZooKeeperError) in
             var control: Stored<JobControlRecord>
@@ -174,6 +190,7 @@ struct JobRunner {
 
     /// Decides again, because the wait for the lock may have lasted into another period, and makes the attempt.
     private mutating func attemptIfDue(holding lease: Lease, _ body: Body) async throws {
+        // The lock itself enforces `maximumHold` only in real time.
         if let clock = job.options.clock, let maximumHold = job.options.maximumHold {
             let limit = lease.limitHold(to: maximumHold, on: clock)
             // The closure of a watchdog can keep the lock after this method has returned.
@@ -184,6 +201,7 @@ struct JobRunner {
             let state = try await job.ledger.read(holding: lease)
             let (decision, timetable, now) = decide(state.record.value, state.control.value, holdsLock: true)
             guard case .run(let period, let request) = decision else { return }
+            // A requested run does not show that the current period was attempted or skipped, which publishing implies.
             let publishes =
                 request == nil && timetables.needsPublishing(timetable, over: state.control.value, at: now)
             let attempt: JobLedger.Attempt?
@@ -196,12 +214,14 @@ struct JobRunner {
                     .error, "a scheduled job was skipped because of a wrong clock", ["zookeeper.error": "\(error)"])
                 return policy.recordWrongClock(at: now)
             }
+            // One of the job's znodes has changed since the read, so decide again.
             guard let attempt else { continue }
             if publishes { timetables.recordPublished(timetable) }
             return try await run(attempt, in: period, holding: lease, body)
         }
     }
 
+    /// Runs the body of an attempt whose start has been recorded, and records its outcome.
     private mutating func run(_ attempt: JobLedger.Attempt, in period: JobPeriod, holding lease: Lease, _ body: Body)
         async throws
     {
@@ -210,45 +230,55 @@ struct JobRunner {
                 .info, "starting a requested run of a scheduled job",
                 ["zookeeper.job.period": "\(period.start.timestamp)", "zookeeper.job.owner": "\(request.owner)"])
         } else {
+            // The metrics describe the job's record, which only a scheduled attempt enters when it starts.
             reporter.metrics.report(attempt.record, isPaused: false)
         }
         // Only the body is cancelled, so the lock stays held until the body has ended.
-        let stop = Promise<String?>()
+        let firstEvent = Promise<FirstEvent>()
         let stopObserver = Task.detached { [ledger = job.ledger, running = RunningBody.enclosing.last?.body] in
-            if let summary = await ledger.waitForStop(of: attempt), stop.resolve(summary) { running?.cancel() }
+            guard let summary = await ledger.waitForStop(of: attempt) else { return }
+            let isBeforeEndOfBody = firstEvent.resolve(.operatorStopped(summary: summary))
+            if isBeforeEndOfBody { running?.cancel() }
         }
         var failure: String? = nil
-        var isCancelled: Bool = false
+        var isInstanceStopping: Bool = false
         do {
             try lease.checkHeld()
             try await body(Date(milliseconds: period.start), lease)
             // A body may return early because the loss has cancelled it. It may also have released the lease itself.
             try lease.checkHeld()
-            if Task.isCancelled, stop.current == nil, !job.client.behavior.acceptsCancelledWork(at: job.path) {
+            // Any cancellation other than an operator's stop fails the attempt, if the behaviour version says so.
+            if Task.isCancelled, firstEvent.current == nil, !job.client.behavior.acceptsCancelledWork(at: job.path) {
                 throw CancellationError()
             }
         } catch {
             let loss = lease.currentLoss()
             failure = "\(loss.map { LockError.lost(job.path, $0, token: lease.fencingToken) } ?? error)"
-            isCancelled = loss.map { $0 == .clientClosed } ?? isStopping
+            isInstanceStopping = loss.map { $0 == .clientClosed } ?? isStopping
         }
-        stop.resolve(nil)
+        firstEvent.resolve(.bodyEnded)
         stopObserver.cancel()
         let now = readClock()
-        if case let summary?? = stop.current {
+        var isStoppedByOperator = false
+        if case .operatorStopped(let summary)? = firstEvent.current {
+            isStoppedByOperator = true
             // A body that returns after its cancellation may have left work undone.
             failure = summary
             reporter.log(
                 .notice, "a run of a scheduled job was \(summary.sanitized)",
                 ["zookeeper.job.period": "\(period.start.timestamp)"])
         } else if let failure {
-            reporter.reportFailure(failure, of: attempt.record, isCancelled: isCancelled)
+            reporter.reportFailure(failure, of: attempt.record, isCancelled: isInstanceStopping)
+            // A requested run is never retried.
             if attempt.record.request == nil { policy.recordFailure(of: attempt.record, in: period, at: now) }
         }
+        // Without a custom clock, the ledger measures the duration on the monotonic one.
         let duration = job.options.clock.map { _ in Duration.milliseconds(max(0, now - attempt.record.started)) }
         try await job.ledger.finish(
-            attempt, failure: failure, isCancelled: isCancelled, after: duration, holding: lease)
-        if attempt.record.request != nil, failure == nil || stop.current != .some(nil) { await wakeInstances() }
+            attempt, failure: failure, isCancelled: isInstanceStopping, after: duration, holding: lease)
+        // A requested run that ends its period can change the job's record, which the other instances do not watch.
+        let endsPeriod = failure == nil || isStoppedByOperator
+        if attempt.record.request != nil, endsPeriod { await wakeInstances() }
     }
 
     /// Rewrites the control znode, so that every instance reads the job's record and updates its metrics.
@@ -263,6 +293,7 @@ struct JobRunner {
         let wakeUp = Promise<Void>()
         await withDiscardingTaskGroup { group in
             group.addTask { [clock = job.options.clock ?? SystemJobClock()] in
+                // Let a manual clock distinguish this sleep from one in a job's body.
                 try? await JobSleep.$isIdle.withValue(true) { try await clock.sleep(until: Date(milliseconds: time)) }
                 wakeUp.resolve(())
             }

@@ -27,14 +27,19 @@ public struct JobSchedule: Sendable {
     ///
     /// - Parameter interval: A whole number of milliseconds, from 1 ms to 100 years.
     public static func every(_ interval: Duration) -> JobSchedule {
-        guard (.milliseconds(1) ... .seconds(3_200_000_000)).contains(interval),
+        let aboutOneCentury = Duration.seconds(3_200_000_000)
+        guard (.milliseconds(1)...aboutOneCentury).contains(interval),
             .milliseconds(interval.milliseconds) == interval
         else { return .invalid("the interval must be whole milliseconds from 1 ms to 100 years, but is \(interval)") }
         let length = interval.milliseconds
         let units: [(name: String, size: Int64)] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)]
         let unit = units.first { length.isMultiple(of: $0.size) } ?? ("ms", 1)
         return JobSchedule(
-            nextTime: { time in time - (time % length + length) % length + length },
+            nextTime: { time in
+                // The second remainder keeps this from being negative before 1970.
+                let elapsedInPeriod = (time % length + length) % length
+                return time - elapsedInPeriod + length
+            },
             summary: "every \(length / unit.size)\(unit.name)")
     }
 
@@ -115,9 +120,12 @@ public struct JobSchedule: Sendable {
 
     /// Returns the period that contains `time`, or `nil` if none has started in the last 100 years.
     func period(containing time: Int64) -> JobPeriod? {
-        // Date sequences only run forwards, so look back twice as far until a scheduled time is found.
+        // Date sequences only run forwards, so look back twice as far until a scheduled time is found. The distance
+        // grows from 256 ms to 139 years.
         for exponent in 8...42 {
-            guard var start = next(after: time - 1 << exponent), start <= time else { continue }
+            let distance: Int64 = 1 << exponent
+            guard var start = next(after: time - distance), start <= time else { continue }
+            // The period starts between `start` and this bound.
             var latestStart = time
             while true {
                 guard let end = next(after: start) else { return JobPeriod(start: start, end: nil) }

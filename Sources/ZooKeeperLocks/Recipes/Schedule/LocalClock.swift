@@ -9,7 +9,7 @@ import Foundation
 /// A *local time* is the value that a local clock shows, in milliseconds since it showed the start of 1970.
 package struct LocalClock: Sendable {
     /// More than any offset from UTC, and less than half of the time between two changes of the clocks.
-    private static let margin: Int64 = 36 * 3_600_000
+    private static let margin: Int64 = 36 * Milliseconds.hour
 
     private let secondsFromUTC: @Sendable (_ instant: Int64) -> Int
 
@@ -24,14 +24,18 @@ package struct LocalClock: Sendable {
     /// and a skipped one does not count.
     func nextOccurrence(after time: Int64, of nextMatch: (_ afterLocal: Int64) -> Int64?) -> Int64? {
         let offsets = offsets(around: time)
-        var local = time + offsets.reduce(.max, min)
+        let smallestOffset = offsets.reduce(.max, min)
+        let largestOffset = offsets.reduce(.min, max)
+        var local = time + smallestOffset
         var earliest = Int64.max
         // When the clocks go back, a later local time can occur at an earlier instant.
         while let match = nextMatch(local) {
             earliest = instants(showing: match).filter { $0 > time }.reduce(earliest, min)
-            if match - offsets.reduce(.min, max) >= earliest || (match - time > 2 * Self.margin && earliest < .max) {
-                break
-            }
+            let laterMatchesOccurLater = match - largestOffset >= earliest
+            if laterMatchesOccurLater { break }
+            // The offsets around `time` do not apply to a distant match, so take the first such match that occurs.
+            let isDistant = match - time > 2 * Self.margin
+            if isDistant, earliest < .max { break }
             local = match
         }
         return earliest < .max ? earliest : nil
@@ -46,6 +50,7 @@ package struct LocalClock: Sendable {
     /// Returns the first instant at which the clock shows `local`, or at which it skips that time.
     func firstInstant(showing local: Int64) -> Int64 {
         if let instant = instants(showing: local).min() { return instant }
+        // The clock skips this time, so bisect for the second at which it jumps past it.
         var before = (local - Self.margin) / 1000
         var after = (local + Self.margin) / 1000
         while after - before > 1 {

@@ -105,6 +105,7 @@ public struct ScheduledJob: Sendable {
     ) throws(ZooKeeperError) {
         let now = (options.clock?.now ?? Date()).milliseconds
         var problem = schedule.problem ?? options.problem
+        // A schedule that has ended is valid, so look for a date in the past too.
         if problem == nil, !schedule.isOnRequest, schedule.next(after: now) == nil,
             schedule.period(containing: now) == nil
         {

@@ -22,12 +22,17 @@ struct SkippedPeriods: Sendable {
         let reached = job.position.reached
         // Earlier instances have accounted for the periods before the one that they last published.
         let published = job.control?.timetable.map { ($0.next ?? .max) - 1 }
-        let known = min(reached, accountedThrough ?? published ?? job.record?.scheduled ?? reached)
+        // A new instance continues from there, or else from the latest attempt. A new job has nothing to account for.
+        let initial = published ?? job.record?.scheduled ?? reached
+        // A remembered or stored time can be ahead of this clock, but must not cover periods that are still to come.
+        let known = min(reached, accountedThrough ?? initial)
         accountedThrough = known
+        // If the job has been removed, only this instance still knows that the period had an attempt.
         attemptedPeriod = job.record?.scheduled ?? attemptedPeriod.map { min($0, reached) }
         guard let current = job.position.current else { return [] }
         accountedThrough = max(known, current.start - 1)
 
+        // No period up to the latest attempt or the start of the schedule counts as skipped.
         var start = known
         if let attemptedPeriod { start = max(start, attemptedPeriod) }
         if let since = job.since { start = max(start, since) }
@@ -41,8 +46,10 @@ struct SkippedPeriods: Sendable {
         }
     }
 
+    /// Returns the scheduled times between `start` and `end`, excluding both, up to ``maximumCount`` of them.
     private func periods(after start: Int64, before end: Int64) -> [Int64] {
-        guard start < end - 1 else { return [] }
+        let hasTimeInBetween = start < end - 1
+        guard hasTimeInBetween else { return [] }
         var periods: [Int64] = []
         while periods.count < Self.maximumCount, let next = timeline.schedule.next(after: periods.last ?? start),
             next < end
@@ -78,19 +85,22 @@ struct SkippedPeriods: Sendable {
         return miss.time <= now
     }
 
-    /// Returns when to decide again, unless the lock or the control znode changes first.
+    /// Records from when the period counts as missed, which it does not while another instance may still run it.
+    ///
+    /// - Returns: When to decide again, unless the lock or the control znode changes first.
     mutating func recordLock(isBusy: Bool, in period: JobPeriod, at now: Int64) -> Int64 {
-        let time: Int64
+        let missTime: Int64
         if isBusy {
-            time = .max
+            missTime = .max
         } else if let miss, miss.period == period.start {
-            // Between two runs, an instance releases the lock and acquires it again.
-            time = min(miss.time, now + 1000)
+            // Between two runs, an instance releases the lock and acquires it again. A lock that was busy must
+            // therefore stay free for a moment.
+            missTime = min(miss.time, now + Milliseconds.second)
         } else {
-            time = now
+            missTime = now
         }
-        miss = (period.start, time)
-        return min(time, period.end ?? now + 86_400_000)
+        miss = (period.start, missTime)
+        return min(missTime, period.end ?? now + Milliseconds.day)
     }
 
     private func isAccountedFor(_ period: JobPeriod) -> Bool {

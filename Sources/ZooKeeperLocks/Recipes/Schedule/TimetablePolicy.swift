@@ -23,29 +23,36 @@ struct TimetablePolicy: Sendable {
         return timetable
     }
 
-    /// Returns ``JobTimetable/since``.
+    /// Returns ``JobTimetable/since``, which is when this schedule replaced one that had missed nothing, or `nil` if it
+    /// is not known to have done so. Periods that are scheduled earlier do not count as missed.
     private func startOfSchedule(at position: JobTimeline.Position, replacing stored: JobTimetable?, record: JobRecord?)
         -> Int64?
     {
         let now = position.now
         if let stored, !stored.isExternal {
             if matches(stored) {
-                // An added jitter can announce a period from before the start, which then belongs to the schedule too.
+                // The schedule is unchanged, so keep its start. An added jitter can announce a period from before that,
+                // which then belongs to the schedule too.
                 let beforeAnnounced = (stored.next ?? .max) - 1
                 if let since = stored.since { return min(since, position.reached, beforeAnnounced) }
             } else if let due = stored.due, now < due {
-                // The new schedule includes its own waiting period, and a current one that replaces the announced one.
+                // The previous schedule has missed nothing, because its next period is not due yet. The new one starts
+                // now, and includes a period that is still waiting for its jitter.
                 guard let current = position.current, stored.announces(periodUpTo: current.start) else {
                     return position.reached
                 }
+                // If the previous schedule was waiting for a period's jitter, the current period replaces that one, so
+                // include it too.
                 return min(max(current.start, stored.since ?? current.start), position.reached)
             }
         }
-        // Version 0.3.0 publishes no timetable, so assume that its periods were as long as the current one.
+        // A scheduled attempt at a time that is not in this schedule also shows a change. Version 0.3.0 publishes no
+        // timetable, so assume that its periods were as long as the current one.
         guard let record, record.request == nil, !schedule.contains(record.scheduled),
             let length = position.current?.length
         else { return nil }
-        return .milliseconds(now - record.scheduled) < length ? position.reached : nil
+        let hasMissedNothing = .milliseconds(now - record.scheduled) < length
+        return hasMissedNothing ? position.reached : nil
     }
 
     /// Returns whether to write `timetable`. Instances that disagree overwrite each other only once in each period.
@@ -55,19 +62,22 @@ struct TimetablePolicy: Sendable {
     mutating func needsPublishing(_ timetable: JobTimetable, over control: JobControlRecord?, at now: Int64) -> Bool {
         let stored = control?.timetable
         if timetable == stored { published = timetable }
-        // Such a schedule has no next period in which to publish again.
+        // A job that runs only on request has no next period in which to publish again, so replace another schedule now.
         if schedule.isOnRequest, let stored, !matches(stored) { return true }
-        // With short periods, an operator on a slow link could otherwise never resume the job between two writes.
+        // Let the timetable of a paused job fall behind. With short periods, an operator on a slow link could otherwise
+        // never resume the job between two writes.
         if control?.pause != nil, published != nil, let old = stored?.next, let new = timetable.next,
             abs(new - old) < Self.lagWhilePaused
         {
             return false
         }
+        // An instance publishes its timetable when it starts.
         guard let published else { return true }
         if let time = timeToAddDelay(of: timetable, to: stored) { return now >= time }
         // Another schedule has taken over the waiting period, so this instance is probably being replaced.
         if published.isWaitingForDelay(at: now), let stored, !stored.isExternal, !matches(stored) { return false }
-        return published.next != timetable.next
+        let isNewPeriod = published.next != timetable.next
+        return isNewPeriod
     }
 
     /// Returns when to publish `timetable` if `stored` has the same schedule but a shorter delay.

@@ -14,7 +14,7 @@ package struct CronExpression: Hashable, Sendable {
     /// The name of the time zone in a `CRON_TZ=` or `TZ=` prefix, which the caller must validate.
     package let zone: String?
     private let minutes, hours, days, months, weekdays: [Int]
-    /// As in cron, a day has to match only one of the two day fields, unless one of them starts with a wildcard.
+    /// Whether a day has to match both the day of the month and the weekday, instead of either.
     private let needsBothDayFields: Bool
 
     package init(_ expression: String) throws(CronError) {
@@ -42,17 +42,23 @@ package struct CronExpression: Hashable, Sendable {
                 message: "the cron expression must have 5 fields (minute, hour, day-of-month, month, day-of-week), "
                     + "but has \(fields.count); \(advice)")
         }
+        // Version 0.5.0 parses the stored text, and knows only the first three letters of each name.
         self.text = (CronField.month.names + CronField.weekday.names).reduce(text.lowercased()) {
             $0.replacing($1, with: $1.prefix(3))
         }
+        let dayField = fields[2]
+        let monthField = fields[3]
+        let weekdayField = fields[4]
         minutes = try CronField.minute.values(fields[0])
         hours = try CronField.hour.values(fields[1])
-        days = try CronField.day.values(fields[2])
-        months = try CronField.month.values(fields[3])
-        weekdays = try CronField.weekday.values(fields[4])
-        needsBothDayFields = [fields[2], fields[4]].contains { CronField.isWildcard($0.prefix(1)) }
+        days = try CronField.day.values(dayField)
+        months = try CronField.month.values(monthField)
+        weekdays = try CronField.weekday.values(weekdayField)
+        // As in cron, a day has to match only one of the two day fields, unless one of them starts with a wildcard.
+        needsBothDayFields = [dayField, weekdayField].contains { CronField.isWildcard($0.prefix(1)) }
+        // Reject an expression such as 30 February, whose months are all too short for even its first day.
         if needsBothDayFields, months.allSatisfy({ Self.monthLengths[$0 - 1] < days[0] }) {
-            var error = CronField.day.error(fields[2], "no such day occurs in month '\(fields[3])'")
+            var error = CronField.day.error(dayField, "no such day occurs in month '\(monthField)'")
             error.neverMatches = true
             throw error
         }
@@ -66,13 +72,14 @@ package struct CronExpression: Hashable, Sendable {
     }
 
     private func nextLocalTime(after local: Int64) -> Int64? {
-        let today = local / 86_400_000 - (local < 0 ? 1 : 0)
+        // Division rounds towards zero, which before 1970 would give the following day.
+        let today = local / Milliseconds.day - (local < 0 ? 1 : 0)
         // The rarest date is 29 February on a given weekday, which recurs within 40 years.
         for day in today...today + 40 * 366 where matches(day: Int(day)) {
             for hour in hours {
-                let start = day * 86_400_000 + Int64(hour) * 3_600_000
-                guard start + 3_600_000 > local else { continue }
-                let times = minutes.lazy.map { start + Int64($0) * 60_000 }
+                let start = day * Milliseconds.day + Int64(hour) * Milliseconds.hour
+                guard start + Milliseconds.hour > local else { continue }
+                let times = minutes.lazy.map { start + Int64($0) * Milliseconds.minute }
                 if let time = times.first(where: { $0 > local }) { return time }
             }
         }
@@ -81,21 +88,28 @@ package struct CronExpression: Hashable, Sendable {
 
     /// - Parameter day: The number of days since 1 January 1970.
     private func matches(day: Int) -> Bool {
+        let daysIn400Years = 146_097
+        let daysInCentury = 36_524
+        let daysInFourYears = 1461
+        let firstOfMarch2000 = 11_017
+        let wednesday = 3
+        let march = 3
         // Dates and weekdays repeat every 400 years. Counting from Wednesday, 1 March 2000 puts each leap day at the end
         // of its year, of its four years and of its century.
-        var rest = ((day - 11_017) % 146_097 + 146_097) % 146_097
-        let isWeekday = weekdays.contains((rest + 3) % 7)
-        rest -= min(rest / 36_524, 3) * 36_524
-        rest %= 1461
+        var rest = ((day - firstOfMarch2000) % daysIn400Years + daysIn400Years) % daysIn400Years
+        let matchesWeekday = weekdays.contains((rest + wednesday) % 7)
+        // The fourth century and the fourth year end with an extra leap day, so subtract at most three of each.
+        rest -= min(rest / daysInCentury, 3) * daysInCentury
+        rest %= daysInFourYears
         rest -= min(rest / 365, 3) * 365
-        var month = 3
+        var month = march
         while rest >= Self.monthLengths[month - 1] {
             rest -= Self.monthLengths[month - 1]
             month = month % 12 + 1
         }
-        let isDay = days.contains(rest + 1)
+        let matchesDay = days.contains(rest + 1)
         guard months.contains(month) else { return false }
-        if needsBothDayFields { return isDay && isWeekday }
-        return isDay || isWeekday
+        if needsBothDayFields { return matchesDay && matchesWeekday }
+        return matchesDay || matchesWeekday
     }
 }

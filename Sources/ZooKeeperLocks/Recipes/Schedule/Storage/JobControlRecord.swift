@@ -73,7 +73,10 @@ struct JobControlRecord: JobData {
 
 /// A request for a run. All callers that make one before an instance starts it share the same request.
 struct JobRequest: Hashable, Sendable, Codable {
-    /// Counted from 1. It is 0 if the runner made the request itself, which was therefore never pending.
+    /// The number of a request that the runner made itself, and that was therefore never pending.
+    static let runnersOwnNumber: Int64 = 0
+
+    /// Counted from 1, or ``runnersOwnNumber``.
     var number: Int64
     var owner: Owner
     /// The period to run, or `nil` for the one that is current when the run starts.

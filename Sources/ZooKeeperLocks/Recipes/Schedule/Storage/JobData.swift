@@ -27,8 +27,10 @@ extension JobData {
     init?(_ data: [UInt8], at node: NodePath) throws(ZooKeeperError) {
         guard !data.isEmpty else { return nil }
         let format = try? JSONDecoder().decode(Header.self, from: Data(data)).format
+        // A larger time, duration or count could overflow in a calculation.
+        let numberLimit: UInt64 = 1 << 53
         guard format == Self.currentFormat, let value = try? JSONDecoder().decode(Self.self, from: Data(data)),
-            value.numbers.compactMap({ $0 }).allSatisfy({ $0.magnitude < 1 << 53 })
+            value.numbers.compactMap({ $0 }).allSatisfy({ $0.magnitude < numberLimit })
         else {
             throw ZooKeeperError(
                 .invalidArgument, operation: "schedule", path: node,

@@ -28,12 +28,17 @@ struct JobHistory: JobData {
     ///
     /// - Parameter record: The job's record, which must have been read after the history.
     func attempts(with record: JobRecord?) -> [JobRecord] {
-        // Deleting the record resets the job.
-        guard let record else { return recordHolder == nil ? attempts : [] }
+        guard let record else {
+            // Deleting the record resets the job, but a job with only requested attempts may never have had one.
+            let isRecordDeleted = recordHolder != nil
+            return isRecordDeleted ? [] : attempts
+        }
         var attempts = attempts
         if let index = attempts.lastIndex(where: { $0.holder == record.holder }) {
+            // The record was read later, so it is at least as recent.
             attempts[index] = record
         } else if record.holder != recordHolder {
+            // The record has changed since the history was written, so its attempt is new, and not one that was dropped.
             attempts.append(record)
         }
         return attempts.suffix(Self.capacity)

@@ -23,10 +23,12 @@ extension JobLedger {
     ) {
         let first = Promise<Firing.Outcome>()
         let isDone = Promise<Void>()
+        // This is the outcome if the job's state cannot be read in time.
         let latest = Locked(firing.outcome(in: nil, lock: .busy(isRunning: false)))
         let timer = TimerThread.shared.schedule(at: .now + limit) { isDone.resolve(()) }
         let reader = Task {
             defer { isDone.resolve(()) }
+            // A holder records its attempt only after the grant, so read again until the state explains the conflict.
             while latest.withLock({ $0.verdict == .lockIsBusy }), !Task.isCancelled {
                 // A requested attempt is only in the history, and one of version 0.3.0 only in the record.
                 let watches = [
@@ -64,24 +66,29 @@ extension JobLedger {
             guard outcome.verdict == .run else { return (outcome, nil) }
             let now = Date().milliseconds
             let end = period.times.upperBound
+            // An attempt under another schedule can have any time in this period. Keep it, so that the record never
+            // moves back.
             let recorded = state.record.value?.scheduled ?? .min
             let start = period.times.contains(recorded) ? recorded : period.times.lowerBound
-            let request = firing.requester.map {
-                let owner = Owner.current(label: $0.isEmpty ? nil : $0.prefix(scalars: 256))
-                return JobRequest(number: 0, owner: owner, scheduled: start, isDetached: true)
+            let request = firing.requester.map { user in
+                let owner = Owner.current(label: user.isEmpty ? nil : user.prefix(scalars: 256))
+                return JobRequest(number: JobRequest.runnersOwnNumber, owner: owner, scheduled: start, isDetached: true)
             }
             // Do not replace the timetable if an application is still running the job, or if this run repeats an
             // earlier period than the one that the timetable follows.
-            let isTaken = state.control.value?.timetable.map { stored in
+            let keepsStoredTimetable = state.control.value?.timetable.map { stored in
                 let hasRunningApplication = !stored.isExternal && (stored.due ?? 0) > now
                 let repeatsEarlierPeriod = request != nil && (stored.next ?? 0) > end
                 return hasRunningApplication || repeatsEarlierPeriod
             }
-            let timetable = isTaken == true ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
+            let timetable =
+                keepsStoredTimetable == true
+                ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
             let attempt = try await begin(
                 JobPeriod(start: start, end: end), of: firing.command?.job, request: request, timetable: timetable,
                 in: state, at: now,
                 checksClock: true, holding: lease)
+            // There is no attempt if one of the job's znodes has changed since the read, so decide again then.
             if let attempt { return (outcome, attempt) }
         }
     }

@@ -13,7 +13,8 @@ extension JobLedger {
                 _ = try await watch.event()
             } catch {
                 // Poll for as long as no watch can be set, for example because the session has too many.
-                guard (try? await Task.sleep(for: .seconds(1))) != nil else { break }
+                let isCancelled = (try? await Task.sleep(for: .seconds(1))) == nil
+                if isCancelled { break }
                 if let stop = try? await store.read(JobHistory.self).value?.stop(of: attempt.record) {
                     return stop.summary
                 }

@@ -44,7 +44,10 @@ package struct JobLedger: Sendable {
     /// Records the start of an attempt, unless any of the job's znodes has changed since `state` was read. No attempt
     /// therefore starts after a pause has been stored.
     ///
-    /// - Parameter timetable: A timetable to publish in the same transaction.
+    /// - Parameters:
+    ///   - timetable: A timetable to publish in the same transaction.
+    ///   - checksClock: Whether to reject a period that starts far ahead of the leader's clock. Recording it would block
+    ///     all instances until that time.
     /// - Returns: `nil` if the caller must read the state and decide again.
     /// - Throws: ``LockError`` or ``ClockError``.
     func begin(
@@ -59,12 +62,13 @@ package struct JobLedger: Sendable {
             try await createIfMissing(&old.control)
         }
         if checksClock {
-            let time = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
+            let leaderTime = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
                 try await readLeaderTime(rewriting: &old.record, holding: lease)
             }
-            guard let time else { return nil }
-            let lead = Duration.milliseconds(period.start - time)
-            if lead > max(period.length ?? .zero, .seconds(3600)) { throw ClockError(path: path, lead: lead) }
+            guard let leaderTime else { return nil }
+            let lead = Duration.milliseconds(period.start - leaderTime)
+            let toleratedLead = max(period.length ?? .zero, .milliseconds(Milliseconds.hour))
+            if lead > toleratedLead { throw ClockError(path: path, lead: lead) }
         }
         var new = old
         if let timetable {
@@ -110,7 +114,8 @@ package struct JobLedger: Sendable {
             }
             if !isWritten { throw .lost(path, lease.currentLoss() ?? .nodeDeleted, token: lease.fencingToken) }
         }
-        if outcome == nil, plan.hasExpired { throw Timeout(path: path).error(of: client) }
+        let isStillWriting = outcome == nil
+        if isStillWriting, plan.hasExpired { throw Timeout(path: path).error(of: client) }
         try outcome?.get()
     }
 
@@ -127,6 +132,8 @@ package struct JobLedger: Sendable {
             store.add(&new.history, replacing: state.history, to: &transaction)
             store.add(&new.record, replacing: state.record, to: &transaction)
             if try await commit(transaction, writing: new.history, holding: lease) { return true }
+            // Only a new stop justifies another try. An attempt is stopped once, so a known stop has not caused this
+            // conflict.
             guard attempt.stop == nil else { break }
             let current = try await store.readState()
             guard let latest = current.attempts.last, latest.holder == attempt.holder, latest.stop != nil else { break }
@@ -168,6 +175,9 @@ package struct JobLedger: Sendable {
         return try await store.read(JobHistory.self).value == history.value
     }
 
+    /// Commits a transaction under the lease's guard.
+    ///
+    /// - Returns: `nil` if the lock has been lost, or another client has changed or deleted one of the znodes.
     private func commitUnlessChanged(_ transaction: Transaction, holding lease: Lease) async throws(ZooKeeperError)
         -> [Transaction.Result]?
     {
@@ -175,12 +185,13 @@ package struct JobLedger: Sendable {
             return try await client.commit(lease.guard(transaction))
         } catch {
             guard error.code == .badVersion || error.code == .noNode else { throw error }
-            // Otherwise the caller would read and write again until the lease reports the loss.
-            if let index = error.failedOperation, index >= transaction.count, case let nodes = lease.contender.nodes,
-                nodes.indices.contains(index - transaction.count)
-            {
-                lease.contender.driver.reportMissingNode(nodes[index - transaction.count])
-            }
+            // The guard appends a check for each of the lease's znodes.
+            let firstCheck = transaction.count
+            guard let failed = error.failedOperation, failed >= firstCheck else { return nil }
+            let failedCheck = failed - firstCheck
+            let nodes = lease.contender.nodes
+            // Report the missing znode now, or the caller would read and write again until the lease reports the loss.
+            if nodes.indices.contains(failedCheck) { lease.contender.driver.reportMissingNode(nodes[failedCheck]) }
             return nil
         }
     }

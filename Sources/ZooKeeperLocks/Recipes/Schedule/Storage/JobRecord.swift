@@ -97,12 +97,15 @@ struct JobRecord: JobData {
         var record = self
         record.duration = duration.milliseconds
         record.outcome = failure == nil ? .succeeded : .failed
+        // A stopped attempt keeps the stop as the description of its failure.
         if stop != nil, failure != nil { return record }
         // A stop that arrives after the body has succeeded has no effect.
         record.stop = nil
         record.isCancelled = nil
         record.failure = failure?.prefix(scalars: 1024)
         if failure == nil { record.lastSuccess = max(lastSuccess ?? scheduled, scheduled) }
+        // An attempt that failed because its instance is stopping does not count towards the limit. A requested one
+        // was never counted.
         if isCancelled, request == nil {
             record.isCancelled = true
             record.counted = countedAttempts - 1

@@ -19,15 +19,17 @@ struct JobState: Sendable {
         let attempts = attempts
         let previous = record.value
         let samePeriod = previous?.scheduled == scheduled ? previous : nil
-        let numbers = attempts.filter { $0.scheduled == scheduled }.map(\.attempt) + [samePeriod?.attempt ?? 0]
+        let usedNumbers = attempts.filter { $0.scheduled == scheduled }.map(\.attempt) + [samePeriod?.attempt ?? 0]
         var attempt = JobRecord(
-            scheduled: scheduled, attempt: numbers.reduce(0, max) + 1, owner: owner, holder: holder, started: now)
+            scheduled: scheduled, attempt: usedNumbers.reduce(0, max) + 1, owner: owner, holder: holder, started: now)
         attempt.lastSuccess = previous?.lastSuccess
+        // Requested attempts do not count towards the limit.
         attempt.counted = (samePeriod?.countedAttempts ?? 0) + (request == nil ? 1 : 0)
         attempt.request = request
         attempt.job = job
         attempt.acceptsStop = true
         if let request {
+            // A request that the runner made itself was never pending.
             if request == control.value?.request { control.value?.take(request) }
         } else {
             record.value = attempt
@@ -37,6 +39,9 @@ struct JobState: Sendable {
     }
 
     /// Replaces the latest attempt with its stopped or finished form.
+    ///
+    /// A requested attempt enters the job's record only if it ends a period that is still open. The record therefore
+    /// never moves back, and a failed request causes no retries.
     mutating func update(_ attempt: JobRecord) {
         let earlier = attempts.dropLast()
         let endsPeriod = attempt.outcome == .succeeded || attempt.stop != nil

@@ -106,7 +106,7 @@ struct JobStore: Sendable {
                 if error.code == .nodeExists { return false }
                 guard error.code == .noNode else { throw error }
             }
-            // Only now, because this needs a permission on the parent even if the path exists.
+            // The job's path is missing. Creating it in advance would need a permission on its parent even if it exists.
             try await client.ensureUsablePathExists(path, data: [], acl: chosen)
         }
     }
@@ -116,15 +116,18 @@ struct JobStore: Sendable {
         guard acl != [.open] else { return }
         // The last check always fails, so the trial changes nothing. Creating the znode reports any other failure.
         var trial = Transaction()
+        let createIndex = trial.count
         trial.create(node, acl: acl)
+        let setIndex = trial.count
         trial.set(node, data: [])
         trial.check(node, version: 0)
         do throws(ZooKeeperError) {
             _ = try await client.commit(trial)
         } catch {
             guard let failed = error.failedOperation else { throw error }
-            guard failed > 0, error.code == .notAuthorized else { return }
-            throw RequestFailure(.notAuthorized).error(operation: failed == 1 ? "set" : "get", path: node)
+            guard failed > createIndex, error.code == .notAuthorized else { return }
+            // A check needs the same permission as a read.
+            throw RequestFailure(.notAuthorized).error(operation: failed == setIndex ? "set" : "get", path: node)
         }
     }
 }
