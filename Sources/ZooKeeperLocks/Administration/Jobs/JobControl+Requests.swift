@@ -59,35 +59,35 @@ extension JobControl {
             throw error(.invalidArgument, "run", "the job's own body would wait for itself; use requestRun instead")
         }
         var number = try await submit(scheduled, owner: owner, isDetached: false)
-        var deadline: ContinuousClock.Instant? = .now + startTimeout.bounded
+        var startTimer = StartTimer(startTimeout)
         while true {
             do throws(ZooKeeperError) {
                 // An attempt changes the control znode when it starts, and leaves the queue when it ends.
                 let watches = [try await store.watchControl().watch, try await client.childrenAndWatch(path).watch]
                 let (state, runs) = try await store.readRuns()
                 guard let control = state.control.value else { throw missingJob("run") }
-                if let index = state.attempts.reversed().map(\.request).firstIndex(where: {
-                    $0.matches(number, scheduled)
-                }) {
-                    if isDone(runs[index]) { return runs[index] }
-                    deadline = nil
-                } else if let rejection = control.rejection, Optional(rejection.request).matches(number, scheduled) {
-                    throw rejection.reason.map { error(.invalidArgument, "run", $0) }
-                        ?? error(.noNode, "run", "the request was withdrawn")
-                } else if state.hasTaken(number, for: scheduled) {
-                    throw error(.noNode, "run", "the run is no longer in the job's history; check the instances' logs")
-                } else if let deadline, ContinuousClock.now >= deadline, runs.first?.outcome != .running {
-                    if try await withdraw(number, for: scheduled) { return nil }
+                if let run = state.run(ofRequest: number, for: scheduled, among: runs) {
+                    if isDone(run) { return run }
+                    startTimer.stop()
+                    await Self.wait(forAnyOf: watches, until: nil)
                     continue
-                } else if !control.request.matches(number, scheduled) {
+                }
+                try checkCanStillStart(number, for: scheduled, in: state)
+                let isBehindAnotherRun = runs.first?.outcome == .running
+                if startTimer.hasExpired, !isBehindAnotherRun {
+                    let isStillUnstarted = try await withdraw(number, for: scheduled)
+                    if isStillUnstarted { return nil }
+                    continue
+                }
+                guard control.request.matches(number, scheduled) else {
+                    // Another caller that shared the request has withdrawn it, so make it again.
                     number = try await submit(scheduled, owner: owner, isDetached: false, number: number)
                     continue
-                } else {
-                    deadline = runs.first?.outcome == .running ? nil : deadline ?? .now + startTimeout.bounded
                 }
-                await Self.wait(forAnyOf: watches, until: deadline)
+                if isBehindAnotherRun { startTimer.stop() } else { startTimer.restartIfStopped() }
+                await Self.wait(forAnyOf: watches, until: startTimer.deadline)
             } catch {
-                if error.isRetriable, deadline.map({ ContinuousClock.now < $0 }) ?? true {
+                if error.isRetriable, !startTimer.hasExpired {
                     await error.pauseIfBusy()
                     continue
                 }
@@ -98,6 +98,17 @@ extension JobControl {
                 }
                 throw error
             }
+        }
+    }
+
+    /// Throws if a request that has no run in the job's history is never going to have one there.
+    private func checkCanStillStart(_ number: Int64, for scheduled: Int64?, in state: JobState) throws(ZooKeeperError) {
+        if let rejection = state.control.value?.rejection, Optional(rejection.request).matches(number, scheduled) {
+            guard let reason = rejection.reason else { throw error(.noNode, "run", "the request was withdrawn") }
+            throw error(.invalidArgument, "run", reason)
+        }
+        if state.hasTaken(number, for: scheduled) {
+            throw error(.noNode, "run", "the run is no longer in the job's history; check the instances' logs")
         }
     }
 
@@ -121,7 +132,8 @@ extension JobControl {
         let result = await Watchdog.waitForCleanup(on: client) { await submission.value() }
         if let result { return try result.get() }
 
-        // A watchdog is about to kill the process, so the caller cannot wait any longer.
+        // A watchdog is about to kill the process, so the caller cannot wait any longer. The withdrawal gets only another
+        // grace period, and then continues in the background.
         if !isDetached {
             await Watchdog.waitForCleanup(on: client) {
                 guard case .success(let number) = await submission.value() else { return }
@@ -133,17 +145,21 @@ extension JobControl {
         throw failure
     }
 
-    private func storeRequest(_ scheduled: Int64?, owner: Owner, isDetached: Bool, number: Int64?)
+    /// Writes a request or joins the pending one, and returns its number.
+    ///
+    /// - Parameter earlierNumber: The number of the caller's earlier request, if it has made one.
+    private func storeRequest(_ scheduled: Int64?, owner: Owner, isDetached: Bool, number earlierNumber: Int64?)
         async throws(ZooKeeperError) -> Int64
     {
-        var number = number
+        var number = earlierNumber
         try await change("run") { control, state throws(ZooKeeperError) in
             // A run that has started since the first read serves this caller too.
             if let number, state.hasTaken(number, for: scheduled) { return }
-            let own = control.takenRequests + 1
-            number = own
+            // Only one request is pending at a time, so a new one and a pending one have the same number.
+            let nextNumber = control.takenRequests + 1
+            number = nextNumber
             var request =
-                control.request ?? JobRequest(number: own, owner: owner, scheduled: scheduled, isDetached: false)
+                control.request ?? JobRequest(number: nextNumber, owner: owner, scheduled: scheduled, isDetached: false)
             guard request.scheduled == scheduled else {
                 throw error(
                     .nodeExists, "run",
@@ -152,10 +168,13 @@ extension JobControl {
             request.isDetached = request.isDetached || isDetached
             control.request = request
         }
+        // The closure has run at least once, so there is always a number.
         return number ?? 0
     }
 
-    /// Withdraws a request unless another caller relies on it, and returns `false` if an instance has started it.
+    /// Withdraws a request, and returns `false` if an instance has started it.
+    ///
+    /// A detached request stays, because one of its callers does not wait for the run, and would not make it again.
     private func withdraw(_ number: Int64, for scheduled: Int64?) async throws(ZooKeeperError) -> Bool {
         var isStarted = false
         try await change("run") { control, state in
@@ -189,6 +208,24 @@ extension JobControl {
     }
 }
 
+/// Measures how long the instances have had to start a requested run. It is stopped while any run is in progress.
+private struct StartTimer {
+    private let timeout: Duration
+    /// `nil` while the timer is stopped.
+    private(set) var deadline: ContinuousClock.Instant?
+
+    init(_ timeout: Duration) {
+        self.timeout = timeout.bounded
+        restartIfStopped()
+    }
+
+    var hasExpired: Bool { deadline.map { ContinuousClock.now >= $0 } ?? false }
+
+    mutating func stop() { deadline = nil }
+
+    mutating func restartIfStopped() { deadline = deadline ?? .now + timeout }
+}
+
 extension JobRequest? {
     /// A number alone does not identify a request, because it is used again after a conflict or a withdrawal.
     fileprivate func matches(_ number: Int64, _ scheduled: Int64?) -> Bool {
@@ -197,6 +234,14 @@ extension JobRequest? {
 }
 
 extension JobState {
+    /// Returns the run that the request has started, if it is in the history.
+    ///
+    /// - Parameter runs: The runs of this state's attempts, newest first.
+    fileprivate func run(ofRequest number: Int64, for scheduled: Int64?, among runs: [JobRun]) -> JobRun? {
+        let requests = attempts.reversed().map(\.request)
+        return requests.firstIndex { $0.matches(number, scheduled) }.map { runs[$0] }
+    }
+
     /// Returns whether an instance has started or rejected the request. One that has left the history is assumed to match.
     fileprivate func hasTaken(_ number: Int64, for scheduled: Int64?) -> Bool {
         let known = attempts.map(\.request) + [control.value?.rejection?.request]

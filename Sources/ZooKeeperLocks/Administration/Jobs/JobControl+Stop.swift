@@ -39,10 +39,12 @@ extension JobControl {
         return run
     }
 
-    /// Stores the stop in the running attempt, and returns that attempt.
+    /// Stores the stop in the running attempt, and returns that attempt, or `nil` if no run is in progress.
     private func submit(_ stop: JobRecord.Stop) async throws(ZooKeeperError) -> JobRecord? {
+        // Until a write is confirmed, this is the attempt for which the stop was last sent.
         var stopped: JobRecord?
         try await repeating("stop") { () async throws(ZooKeeperError) in
+            // Nothing is written if no run is found, so an outdated read would not be noticed.
             try await client.sync(path)
             let (state, runs) = try await store.readRuns()
             guard state.exists else { throw missingJob("stop") }

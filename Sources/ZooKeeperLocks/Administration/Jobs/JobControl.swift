@@ -50,12 +50,15 @@ public struct JobControl: Sendable {
         do throws(ZooKeeperError) {
             try await change("pause", isSuperseded: JobControlRecord.hasChangedPause) { control, _ in
                 attempts += 1
-                if attempts == 2 { blocker = blockRuns() }
+                // A job with short periods could win every conflict, so take its lock while the write is being retried.
+                let isFirstRetry = attempts == 2
+                if isFirstRetry { blocker = blockRuns() }
                 control.beginPause(pause, at: now)
             }
         } catch {
             failure = error
         }
+        // Release the job's lock before returning, whether or not the pause was stored.
         if let blocker {
             blocker.cancel()
             _ = await Watchdog.waitForCleanup(on: client) { await blocker.result }
@@ -94,7 +97,8 @@ public struct JobControl: Sendable {
         var unconfirmed: Set<Int64>?
         try await repeating("remove") { () async throws(ZooKeeperError) in
             let state = try await store.readState()
-            if unconfirmed?.isDisjoint(with: state.creationZxids) == true { return true }
+            // If none of them is left, the job was removed. Any znodes that exist now belong to a new job, and must stay.
+            if let unconfirmed, unconfirmed.isDisjoint(with: state.creationZxids) { return true }
             var transaction = Transaction()
             func delete<Value>(_ stored: Stored<Value>) {
                 if let version = stored.version { transaction.delete(store.node(of: Value.self), version: version) }
@@ -119,10 +123,12 @@ public struct JobControl: Sendable {
 
     /// Changes the control znode. `change` is called again after a conflict or a lost response.
     ///
-    /// - Parameter isSuperseded: Returns whether the fields that `change` writes have changed since an earlier record.
-    ///   After a lost response, the call then counts as having preceded that change, which a repetition would undo.
+    /// - Parameter isSuperseded: A method of the current record, which returns whether the fields that `change` writes have
+    ///   changed since an earlier record. After a lost response, it receives the record that the write was meant to replace.
+    ///   If they have changed, the write counts as done, because repeating it could undo another client's later change.
     func change(
-        _ operation: String, isSuperseded: ((JobControlRecord) -> (_ earlier: JobControlRecord) -> Bool)? = nil,
+        _ operation: String,
+        isSuperseded: ((_ current: JobControlRecord) -> (_ earlier: JobControlRecord) -> Bool)? = nil,
         _ change: (inout JobControlRecord, JobState) throws(ZooKeeperError) -> Void
     ) async throws(ZooKeeperError) {
         var conflicting: JobState?
@@ -133,15 +139,18 @@ public struct JobControl: Sendable {
             let old = state.control.value ?? JobControlRecord()
             if unconfirmed?.hasFailed(given: state.control) == true { unconfirmed = nil }
             if let unconfirmed, let isSuperseded {
+                // The job has been removed since the write, which must not be repeated for a new job.
                 if unconfirmed.isForEarlierZnode(than: state.control) { return true }
-                if isSuperseded(old)(unconfirmed.basis.value ?? JobControlRecord()) { return true }
+                let hasChangedSince = isSuperseded(old)
+                if hasChangedSince(unconfirmed.basis.value ?? JobControlRecord()) { return true }
             }
 
             var new = old
             try change(&new, state)
             guard new != old else { return true }
             do throws(ZooKeeperError) {
-                if try await store.replace(state.control, with: new, acl: nil) { return true }
+                let isWritten = try await store.replace(state.control, with: new, acl: nil)
+                if isWritten { return true }
             } catch {
                 if error.outcomeIsUnknown {
                     let values = (unconfirmed?.values ?? []) + [new]
@@ -170,11 +179,12 @@ public struct JobControl: Sendable {
     func repeating(_ operation: String, _ attempt: () async throws(ZooKeeperError) -> Bool) async throws(ZooKeeperError)
     {
         let plan = CallPlan(within: client.configuration.requestTimeout)
+        // On a slow link, the first attempt alone can take as long as the timeout.
+        let minimumAttempts = 4
         var conflicts = 0
         while try await !plan.repeating(attempt) {
             conflicts += 1
-            // On a slow link, the first attempt alone can take as long as the timeout.
-            guard conflicts < 4 || !plan.hasExpired else {
+            guard conflicts < minimumAttempts || !plan.hasExpired else {
                 throw error(
                     .requestTimedOut, operation,
                     "other clients kept changing the job until the request timeout; try again closer to the servers")

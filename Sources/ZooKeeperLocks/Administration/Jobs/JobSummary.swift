@@ -27,9 +27,12 @@ extension ZooKeeperClient {
                 guard let status = try await jobControl(path).status() else { continue }
                 jobs.append(JobSummary(path: path, run: status.runs.first, pause: status.pause))
             } catch {
-                if error.code == .invalidArgument { onUnknownRecord(error) }
-                guard [.invalidArgument, .invalidPath, .notAuthorized, .noNode].contains(error.code) else {
-                    throw error
+                switch error.code {
+                // One of the znodes contains other data.
+                case .invalidArgument: onUnknownRecord(error)
+                // The path is too long for a job's znodes, unreadable or deleted.
+                case .invalidPath, .notAuthorized, .noNode: break
+                default: throw error
                 }
             }
         }
