@@ -10,7 +10,8 @@ struct CycleSearch {
     init(_ graph: WaitForGraph) {
         self.graph = graph
         var known: Int
-        // A break can turn a dead end into a path to another cycle.
+        // A dead end is a waiter that leads to a cycle without a holder. Breaking a holder elsewhere can make it lead to
+        // another cycle, so search again after a round that has found both a deadlock and a dead end.
         repeat {
             known = deadlocks.count
             deadEnds = []
@@ -33,26 +34,36 @@ struct CycleSearch {
         }
     }
 
+    /// Follows the waits from `start`, and breaks a holder in each cycle that it finds.
+    ///
     /// Every stuck waiter leads to another one, so a walk ends in a cycle. After a break, the walk resumes where that
-    /// cycle began, because a long chain of waiters can lead to many cycles.
+    /// cycle began, because a long chain of waiters can lead to many cycles. If a cycle has no holder to break, all
+    /// waiters of the walk become dead ends.
     private mutating func breakCycles(reachableFrom start: Int) {
         guard graph.isStuck(start), !deadEnds.contains(start) else { return }
         var walk = Walk()
         walk.append(start)
         while let current = walk.waiters.last {
             guard let next = graph.edge(from: current)?.next else {
+                // A break has freed this waiter, so step back.
                 walk.shorten(to: walk.waiters.count - 1)
                 continue
             }
             guard !deadEnds.contains(next) else { break }
-            guard let position = walk.positions[next] else {
+            guard let cycleStart = walk.positions[next] else {
                 walk.append(next)
                 continue
             }
-            let edges = currentEdges(along: walk.waiters[position...])
-            let isComplete = position + edges.count == walk.waiters.count
-            if isComplete, !breakCycle(edges) { break }
-            walk.shorten(to: position + (isComplete ? 0 : edges.count) + 1)
+            let edges = currentEdges(along: walk.waiters[cycleStart...])
+            let isIntact = cycleStart + edges.count == walk.waiters.count
+            guard isIntact else {
+                // An earlier break has changed one of the edges, so resume at that edge's waiter.
+                walk.shorten(to: cycleStart + edges.count + 1)
+                continue
+            }
+            let isBroken = breakCycle(edges)
+            guard isBroken else { break }
+            walk.shorten(to: cycleStart + 1)
         }
         deadEnds.formUnion(walk.waiters)
     }

@@ -50,7 +50,8 @@ struct DeadlockSearch {
             let known = search.queues.count
             _ = try await search.read(level)
             let held = search.queues[known...].flatMap(\.entries).flatMap { $0.owner?.holding ?? [] }
-            // In the usual case, no contender waits for the task's locks, and the search ends here.
+            // In the usual case, no contender waits for the task's locks, and the search ends here. Otherwise it also
+            // needs the awaited queues, whose holders close a cycle.
             paths = search.queues.isEmpty ? [] : held.compactMap(\.parent) + awaited
         }
     }
@@ -72,7 +73,9 @@ struct DeadlockSearch {
         var remaining = paths[...]
         while !remaining.isEmpty {
             let batch = remaining.prefix(min(Self.maximumConcurrentListings, budget ?? .max))
-            guard spend(max(1, batch.count)) else { return [] }
+            // An exhausted budget leaves the batch empty. Asking for one znode then records that the limit was reached.
+            let isWithinBudget = spend(max(1, batch.count))
+            guard isWithinBudget else { return [] }
             remaining = remaining.dropFirst(batch.count)
             for listing in await Self.list(batch, limit: budget, client) {
                 do throws(ZooKeeperError) {
@@ -87,15 +90,21 @@ struct DeadlockSearch {
         return beneath
     }
 
+    /// Reads the listed queue if a contender can be waiting in it, and returns the children that are not contenders.
     private mutating func read(_ listing: Listing) async throws(ZooKeeperError) -> [NodePath] {
         guard let children = try listing.children.get() else {
+            // The path was not listed, because it has more children than the budget allows.
             report.reachedLimit = true
             return []
         }
         let names = QueueNames(children)
-        if names.contenders.count > 1, spend(names.contenders.count) {
-            var reader = QueueReader(client, listing.path)
-            queues.append(try await reader.read(children))
+        let canHaveWaiter = names.contenders.count > 1
+        if canHaveWaiter {
+            let isWithinBudget = spend(names.contenders.count)
+            if isWithinBudget {
+                var reader = QueueReader(client, listing.path)
+                queues.append(try await reader.read(children))
+            }
         }
         // Skip ZooKeeper's own system znodes.
         return names.others.filter { listing.path != .root || $0 != "zookeeper" }
@@ -137,6 +146,7 @@ struct DeadlockSearch {
         }
     }
 
+    /// Lists a path. If it has more than `limit` children, it is not listed, and the listing's children are `nil`.
     private static func list(_ path: NodePath, limit: Int?, _ client: ZooKeeperClient) async -> Listing {
         do throws(ZooKeeperError) {
             if let limit, let stat = try await client.exists(path), stat.numChildren > limit {

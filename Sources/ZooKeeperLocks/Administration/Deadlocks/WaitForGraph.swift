@@ -90,19 +90,24 @@ struct WaitForGraph {
     /// The number of znodes and edges visited so far, by which tests measure the cost of a search.
     private(set) var work = 0
 
-    /// Creates the reduced graph.
+    /// Creates the graph, and reduces it by removing every contender that can finish.
     init(_ snapshots: [QueueSnapshot]) {
         var indices: [Identity: Int] = [:]
-        var listers: [Substring: [Int]] = [:]
+        // For each holder's UUID, the contenders whose tasks hold that lock, according to their records.
+        var nestedByHolder: [Substring: [Int]] = [:]
         for snapshot in snapshots.sorted(by: { $0.path.string < $1.path.string }) {
             let start = places.count
             for entry in snapshot.entries {
                 let identity = Identity(uuid: Self.uuid(of: entry.node), token: entry.fencingToken)
                 let index = indices[identity] ?? vertices.count
-                if index == vertices.count {
+                // All znodes of a multi-lock share one vertex.
+                let isNewContender = index == vertices.count
+                if isNewContender {
                     indices[identity] = index
                     vertices.append(Vertex())
-                    for node in entry.owner?.holding ?? [] { listers[Self.uuid(of: node), default: []].append(index) }
+                    for node in entry.owner?.holding ?? [] {
+                        nestedByHolder[Self.uuid(of: node), default: []].append(index)
+                    }
                 }
                 vertices[index].places.append(places.count)
                 vertices[index].blockedPlaces += 1
@@ -113,7 +118,7 @@ struct WaitForGraph {
             )
         }
         for (identity, index) in indices {
-            guard let nested = listers[identity.uuid] else { continue }
+            guard let nested = nestedByHolder[identity.uuid] else { continue }
             vertices[index].nested = nested
             vertices[index].stuckNested = nested.count
             for waiter in nested { vertices[waiter].enclosing.append(index) }
@@ -141,6 +146,7 @@ struct WaitForGraph {
         let common = second.compactMap { snapshot -> QueueSnapshot? in
             guard let before = earlier[snapshot.path] else { return nil }
             let tokens = Dictionary(before.entries.map { ($0.node, $0.fencingToken) }) { $1 }
+            // A total that has changed counts as unknown, which can hide a cycle but never create one.
             return QueueSnapshot(
                 path: snapshot.path, entries: snapshot.entries.filter { tokens[$0.node] == $0.fencingToken },
                 permits: before.permits == snapshot.permits ? snapshot.permits : nil)
@@ -171,7 +177,9 @@ struct WaitForGraph {
         guard isStuck(vertex) else { return nil }
         let waiter = firstBlockedPlace(of: vertex)
         let queue = queues[waiter.queue]
-        let blocker = places[queue.occupancy.admits(waiter.entry.claim) ? queue.firstWaiter : queue.head]
+        // A waiter that could share the lock with its holders is blocked only by the first waiter, which it cannot pass.
+        let fitsWithHolders = queue.occupancy.admits(waiter.entry.claim)
+        let blocker = places[fitsWithHolders ? queue.firstWaiter : queue.head]
         return Edge(
             wait: Deadlock.Wait(waiter: waiter.entry, blocker: blocker.entry), blocker: blocker.vertex,
             next: isStuck(blocker.vertex) ? blocker.vertex : firstStuckWaiter(inside: blocker.vertex))
@@ -225,7 +233,9 @@ struct WaitForGraph {
         }
     }
 
-    /// Serves one queue up to its first blocked contender.
+    /// Admits the contenders of one queue up to its first blocked one, and moves its head past those that have left.
+    ///
+    /// Each step adds to `work`, by which tests measure the cost of a search.
     private mutating func advance(_ index: Int) {
         work += 1
         var queue = queues[index]
