@@ -31,8 +31,8 @@ struct PathReplacement: Sendable {
     ///   ``LockError/timedOut(_:ahead:holder:)`` at the deadline; ``LockError/session(_:)``, with `notEmpty` if the
     ///   path has an application's data, or children that are not contenders.
     func run(_ plan: CallPlan) async throws(LockError) {
-        // The watch events for our own znodes precede the transaction's response, so only the outcome shows whether
-        // another client deleted them.
+        // The transaction deletes our own znodes, and their watch events precede its response. Do not report that as a
+        // loss unless the transaction fails, because only then can another client have deleted them.
         let holders = [lease, pathLease].compactMap { $0?.holder }
         for holder in holders { holder.withHoldState { $0.expectsDeletion = true } }
         do throws(LockError) {
@@ -46,6 +46,7 @@ struct PathReplacement: Sendable {
         }
     }
 
+    /// Commits the transaction, and retries until it succeeds, a lease is lost, or the call is cancelled or times out.
     private func commit(_ plan: CallPlan) async throws(LockError) {
         var raisesVersion = true
         while true {
@@ -55,13 +56,13 @@ struct PathReplacement: Sendable {
                     _ = try await client.commit(try await transaction(raisesVersion: raisesVersion))
                 }
             } catch {
+                // The reads that prepare the transaction can fail with the same codes.
+                let isFromCommit = error.operation == "commit"
                 switch error.code {
                 // A contender joined or left between the listing and the transaction.
-                case .noNode where error.operation == "commit", .notEmpty where error.operation == "commit",
-                    .badVersion:
-                    break
+                case .noNode where isFromCommit, .notEmpty where isFromCommit, .badVersion: break
                 // Only raising the version needs the `write` permission, so retry without it.
-                case .notAuthorized where error.operation == "commit" && raisesVersion: raisesVersion = false
+                case .notAuthorized where isFromCommit && raisesVersion: raisesVersion = false
                 case _ where error.outcomeIsUnknown: if try await isDone(after: error, plan) { return }
                 case _ where error.isRetriable: await error.pauseIfBusy()
                 default: throw .session(error)
@@ -95,13 +96,15 @@ struct PathReplacement: Sendable {
         }
     }
 
+    /// Reads the path, and returns the transaction that deletes it with all contenders and stripes, and creates it again.
+    ///
     /// - Parameter raisesVersion: Whether to give the new path a data version that the old path never had.
     private func transaction(raisesVersion: Bool) async throws(ZooKeeperError) -> Transaction {
         let acl = try await client.inheritableACL(of: path)
         let (old, stat) = try await client.get(path)
-        guard old == ParentData(old).permits.map(ParentData.semaphore) ?? StripeLayout(old)?.data else {
-            throw Self.foreignData(at: path)
-        }
+        // Anything beyond the number of permits or stripes is an application's data, which would be lost.
+        let ownData = ParentData(old).permits.map(ParentData.semaphore) ?? StripeLayout(old)?.data
+        guard old == ownData else { throw Self.foreignData(at: path) }
         var transaction = Transaction()
         // If our lease has been lost, the transaction must fail, because other contenders may hold the lock by now.
         // The guard also rules out a local handoff, whose waiter this transaction may have deleted.

@@ -28,12 +28,15 @@ package struct SemaphoreTree: Sendable {
         self.client = client
     }
 
+    /// Finds the semaphores and the records of earlier changes at or under the root.
     package func search() async throws(ZooKeeperError) -> Contents {
         var znodes = [VisitedZnode]()
         var contents = Contents()
         let shortest = ParentData.semaphore(1).count
+        // A semaphore's data varies only in the digits of its number, so znodes of other sizes need not be read.
+        let plausibleSizes = shortest...2 * shortest
         let search = try await client.searchLocks(under: root) {
-            if (shortest...2 * shortest).contains(Int($0.stat.dataLength)) { znodes.append($0) }
+            if plausibleSizes.contains(Int($0.stat.dataLength)) { znodes.append($0) }
             if $0.path.name == PermitChanges.nodeName { contents.records.append($0.path) }
         }
         try await BulkReader(client: client).read(znodes) {
@@ -54,14 +57,21 @@ package struct SemaphoreTree: Sendable {
     /// - Returns: Whether the path had to be created.
     package func recordChange(to permits: Int, replacing previous: Set<Int>, in contents: Contents) async throws -> Bool
     {
-        let node = try root.appending(PermitChanges.nodeName)
-        let isCreated = try await client.exists(root) == nil ? try await client.createIfMissing(root) : false
-        let acl = contents.records.contains(node) ? [.open] : try await client.inheritableACL(of: root)
+        let rootRecord = try root.appending(PermitChanges.nodeName)
+        var isCreated = false
+        if try await client.exists(root) == nil { isCreated = try await client.createIfMissing(root) }
+        // An ACL is used only to create a record. If the search has found them all, a placeholder avoids reading the
+        // root's ACL, which fails if the servers hide part of it.
+        let placeholderACL: [ACL] = [.open]
+        let acl = contents.records.contains(rootRecord) ? placeholderACL : try await client.inheritableACL(of: root)
         let inherited = try await PermitChanges.inherited(by: root, client)
         // The records further down take precedence, so they must agree. Writing them first ensures that they have all
-        // entries of their ancestors, even if this loop is interrupted.
-        for node in Set(contents.records + [node]).sorted(by: { $0.string.utf8.count > $1.string.utf8.count }) {
+        // entries of their ancestors, even if this loop is interrupted. A record's path is longer than those of its
+        // ancestors.
+        let longestFirst = Set(contents.records + [rootRecord]).sorted { $0.string.utf8.count > $1.string.utf8.count }
+        for node in longestFirst {
             try await client.update(node, acl: acl) { data in
+                // A new record starts with the entries that the root inherits.
                 guard var changes = data.map({ PermitChanges($0) }) ?? inherited else {
                     throw ZooKeeperError(
                         .invalidArgument, operation: "change", path: node,

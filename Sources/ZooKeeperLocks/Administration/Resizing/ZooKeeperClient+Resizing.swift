@@ -45,6 +45,8 @@ extension ZooKeeperClient {
         _ = try await resizeSemaphore(path, to: permits, acl: acl, timeout: timeout)
     }
 
+    /// Does the same as ``changePermits(of:to:acl:timeout:)``, and returns what has changed.
+    ///
     /// - Parameter expected: If set, a path that is missing or stores another number stays unchanged.
     package func resizeSemaphore(
         _ path: String, to permits: Int, from expected: Int? = nil, acl: [ACL] = [.open], timeout: Duration?
@@ -57,7 +59,8 @@ extension ZooKeeperClient {
         let place = try plan.takePlace(for: semaphore.queue)
         defer { place?.leave() }
         let data = ParentData.semaphore(permits)
-        while let old = try await storedData(semaphore.path, orCreate: expected == nil ? data : nil, acl, plan) {
+        let createsPath = expected == nil
+        while let old = try await storedData(semaphore.path, orCreate: createsPath ? data : nil, acl, plan) {
             guard let found = ParentData(old).permits else {
                 throw .permitsDisagree(semaphore.path, expected: permits, found: nil)
             }
@@ -76,10 +79,11 @@ extension ZooKeeperClient {
                 return .changed(from: found)
             } catch {
                 // Retry if another client changed the number in the meantime.
-                guard case .permitsDisagree(_, _, _?) = error else { throw error }
+                guard case .permitsDisagree(_, _, found: .some) = error else { throw error }
             }
         }
-        return expected == nil ? .created : .unchanged
+        // The path was missing or empty.
+        return createsPath ? .created : .unchanged
     }
 
     /// Changes the number of stripes of the striped lock at `path`.
@@ -98,13 +102,14 @@ extension ZooKeeperClient {
         _ = try await resizeStripedLock(path, to: stripes, acl: acl, timeout: timeout)
     }
 
+    /// Does the same as ``changeStripes(of:to:acl:timeout:)``, and returns what has changed.
     package func resizeStripedLock(
         _ path: String, to stripes: Int, acl: [ACL] = [.open], timeout: Duration?
     ) async throws(LockError) -> ResizeOutcome {
         var plan = CallPlan(timeout, on: self)
-        let options = Self.resizeOptions(acl, "resizing to \(stripes) stripes")
+        let baseOptions = Self.resizeOptions(acl, "resizing to \(stripes) stripes")
         let lock = try wrappingErrors { () throws(ZooKeeperError) in
-            try stripedLock(path, stripes: stripes, options: options)
+            try stripedLock(path, stripes: stripes, options: baseOptions)
         }
         func pathQueue(_ options: DistributedLock.Options, data: [UInt8]?) throws(LockError) -> LockQueue {
             try wrappingErrors { () throws(ZooKeeperError) in
@@ -113,7 +118,8 @@ extension ZooKeeperClient {
                     policy: .exclusive, parentData: data, operation: "change of stripes")
             }
         }
-        let place = try plan.takePlace(for: pathQueue(options, data: nil))
+        // This queue only counts the call as waiting. It is never joined, so it needs no data for the path.
+        let place = try plan.takePlace(for: pathQueue(baseOptions, data: nil))
         defer { place?.leave() }
         while let old = try await storedData(lock.path, orCreate: lock.layout.data, acl, plan) {
             guard let found = StripeLayout(old) else {
@@ -121,7 +127,7 @@ extension ZooKeeperClient {
             }
             if found == lock.layout { return .unchanged }
             // New stripes inherit the path's ACL.
-            var options = options
+            var options = baseOptions
             options.acl = try await currentACL(of: lock.path, plan) ?? acl
             let all = try wrappingErrors { [options] () throws(ZooKeeperError) in
                 try MultiLock(
@@ -138,12 +144,15 @@ extension ZooKeeperClient {
                 return .changed(from: found.count)
             } catch {
                 await pathLease.release()
-                guard case .stripesDisagree(_, _, _?) = error else { throw error }
+                // Retry if another client changed the number in the meantime.
+                guard case .stripesDisagree(_, _, found: .some) = error else { throw error }
             }
         }
+        // The path was missing or empty, and now stores the new layout.
         return .created
     }
 
+    /// Recreates the path with `data`, and releases `lease` whether or not that succeeds. The caller releases `pathLease`.
     private func replace(
         _ path: NodePath, _ data: [UInt8], _ lease: Lease, _ pathLease: Lease? = nil, following plan: CallPlan
     ) async throws(LockError) {
@@ -201,10 +210,12 @@ extension ZooKeeperClient {
                         return nil
                     } catch {
                         guard error.code == .badVersion || error.code == .noNode else { throw error }
+                        // Another client has written or deleted the empty path, so read it again.
                         continue
                     }
                 }
-                if try await createQueue(path, data: data, acl: acl) { return nil }
+                let isCreated = try await createQueue(path, data: data, acl: acl)
+                if isCreated { return nil }
             }
         }
     }
