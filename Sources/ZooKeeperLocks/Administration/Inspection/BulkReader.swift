@@ -22,19 +22,21 @@ struct BulkReader {
     ) async throws(ZooKeeperError) {
         var rest = elements[...]
         while let largest = rest.prefix(Self.maximumRequests).map({ znode($0).size }).max() {
+            // Send as many requests together as the limit on bytes allows if all znodes are that large, but at least one.
             let part = rest.prefix(min(Self.maximumRequests, max(1, Self.maximumBytes / max(1, largest))))
             rest = rest.dropFirst(part.count)
-            var end = ContinuousClock.now + LockSearch.timePerZnode * part.count
+            // Limit the rate of both znodes and bytes, to leave most of the server's time to other clients.
+            var earliestNextPart = ContinuousClock.now + LockSearch.timePerZnode * part.count
             for (element, response) in zip(part, await responses(for: part.map { znode($0).path })) {
                 switch response.contents {
                 case .success(let (data, stat)):
-                    end += Self.timePerByte * data.count
+                    earliestNextPart += Self.timePerByte * data.count
                     guard body(element, data, stat) else { return }
                 case .failure(let error): guard error.isMissingOrDenied else { throw error }
                 }
             }
             // After a cancellation, the next read fails.
-            if !rest.isEmpty { try? await Task.sleep(until: end) }
+            if !rest.isEmpty { try? await Task.sleep(until: earliestNextPart) }
         }
     }
 

@@ -107,7 +107,8 @@ enum LockSearch {
                 return .failure(error)
             }
             if done.isMultiple(of: maximumConcurrentReads) {
-                // After a cancellation, the next read fails.
+                // Limit the rate, to leave most of the server's time to other clients. After a cancellation, the next
+                // read fails.
                 try? await Task.sleep(until: roundStart + timePerZnode * maximumConcurrentReads)
                 roundStart = .now
             }
@@ -118,6 +119,7 @@ enum LockSearch {
         await client.retryingWhileBusy { () async throws(ZooKeeperError) in try await finding(at: path, client) }
     }
 
+    /// Lists one znode, and describes its lock if it has a holder.
     private static func finding(at path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Finding {
         let (children, parent) = try await client.childrenAndStat(path)
         let names = QueueNames(children)
@@ -129,9 +131,11 @@ enum LockSearch {
             .filter { path != .root || $0 != "zookeeper" }
             .filter { !ChildName.isAnchor($0) }
             .map { path.appending(unchecked: $0) }
+        // The holder is the first contender whose znode has not been deleted since the listing.
         for (index, name) in names.contenders.enumerated() {
             guard let holder = try await QueueReader.entry(name, at: path, client) else { continue }
             let claims = names.contenders[index...].map(\.claim)
+            // A single contender is the only holder whatever the semaphore's total, so that need not be read.
             let permits = claims.count > 1 ? try await QueueReader(client, path).permits(names.contenders) : nil
             let holderCount = QueueSnapshot.holderCount(of: claims, permits: permits)
             var lock = LockSummary(path: path, holder: holder, waiting: claims.count - holderCount)
