@@ -6,7 +6,8 @@ extension ZooKeeperClient {
         await withTaskGroup(of: [NodePath: Bool].self) { group in
             for path in paths {
                 group.addTask {
-                    (try? await [path: !QueueNames(self.childrenIfExists(path) ?? []).contenders.isEmpty]) ?? [:]
+                    guard let names = try? await QueueNames(self.childrenIfExists(path) ?? []) else { return [:] }
+                    return [path: !names.contenders.isEmpty]
                 }
             }
             var result: [NodePath: Bool] = [:]

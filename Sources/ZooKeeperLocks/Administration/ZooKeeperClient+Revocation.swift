@@ -34,7 +34,8 @@ extension ZooKeeperClient {
             guard let (data, stat) = try await dataIfExists(of: entry) else { return .success(false) }
             let stored = RevocationRequest(contenderData: data)
             if stored == request { return .success(true) }
-            // After two writes, a later request may have replaced this one, and must not be replaced in turn.
+            // If the znode has had two writes since the unconfirmed one was sent, the first may have been this request,
+            // and the second a later request. That one must not be replaced in turn.
             if let unconfirmed, stat.version &- unconfirmed.version >= 2, stored != unconfirmed.request {
                 return .success(true)
             }
@@ -93,6 +94,7 @@ extension ZooKeeperClient {
     package func waitUntilDeleted(_ entry: QueueEntry, within limit: Duration) async -> Bool {
         let wait = Task {
             do {
+                // A znode with another token belongs to a waiter that has rejoined a recreated path, and counts as deleted.
                 for try await value in changes(of: entry.node) where value?.stat.czxid != entry.fencingToken.rawValue {
                     return true
                 }
@@ -113,7 +115,9 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Waits until a contender no longer appears among the children of the lock's path.
+    /// Waits until a contender no longer appears among the children of the lock's path, or that path is deleted.
+    ///
+    /// - Returns: `false` if the sequence of changes ends first, as it does after a cancellation.
     private func waitUntilUnlisted(_ entry: QueueEntry) async throws(ZooKeeperError) -> Bool {
         do throws(ZooKeeperError) {
             for try await names in childrenChanges(of: entry.lock) where !names.contains(String(entry.node.name)) {
@@ -140,8 +144,10 @@ extension ZooKeeperClient {
     private func withRetries(
         _ entry: QueueEntry, _ attempt: () async throws(ZooKeeperError) -> Result<Bool, LockError>
     ) async throws(LockError) -> Bool {
+        let maximumConflicts = 10
+        let maximumLostResponses = 3
         var conflicts = 0
-        var lost = 0
+        var lostResponses = 0
         while true {
             let result: Result<Bool, LockError>
             do throws(ZooKeeperError) {
@@ -149,10 +155,12 @@ extension ZooKeeperClient {
             } catch {
                 switch error.code {
                 case .badVersion, .noNode: conflicts += 1
-                case .connectionLost, .sessionExpired: lost += 1
-                default: lost += error.outcomeIsUnknown ? 1 : 3
+                case .connectionLost, .sessionExpired: lostResponses += 1
+                case _ where error.outcomeIsUnknown: lostResponses += 1
+                default: throw LockError(error, entry.lock)
                 }
-                guard conflicts < 10, lost < 3, error.code != .cancelled else { throw LockError(error, entry.lock) }
+                guard conflicts < maximumConflicts, lostResponses < maximumLostResponses, error.code != .cancelled
+                else { throw LockError(error, entry.lock) }
                 continue
             }
             return try result.get()
