@@ -7,12 +7,14 @@ protocol BodyGrant: Sendable {
         -> sending R
 }
 
-/// Reports that no work has begun, because its grant was returned first. This error never reaches the application.
+/// Reports that no work has begun, because the client gave the grant back when its task did not run in time. This error
+/// never reaches the application.
 struct ReturnedGrant: Error {}
 private struct Unavailable: Error {}
 
 extension ZooKeeperClient {
-    /// Acquires a lock and runs `body` under it. If the first grant is returned, waits for another, which it keeps.
+    /// Acquires a lock and runs `body` under it. If the body does not start in time, the client gives the grant back, and
+    /// this method waits for another.
     ///
     /// It is inlined, because each waiting call would keep its async frame.
     @inline(__always) func run<Grant: BodyGrant, R>(
@@ -26,12 +28,13 @@ extension ZooKeeperClient {
             do { return try await grant.run(body, isolation: isolation) } catch {
                 // A cast that fails costs much more than this comparison.
                 guard type(of: error) == ReturnedGrant.self else { throw error }
+                // This plan sets no time limit for the start of the body, so the loop repeats only once.
                 plan = plan.afterReturnedGrant
             }
         }
     }
 
-    /// Does the same, but returns `nil` if the wait times out.
+    /// Acquires a lock and runs `body` under it, or returns `nil` if the wait times out.
     func runIfAvailable<Grant: BodyGrant, R>(
         _ body: (Grant.Resource) async throws -> sending R, _ timeout: Duration, isolation: isolated (any Actor)?,
         acquire: (CallPlan) async throws(LockError) -> Grant

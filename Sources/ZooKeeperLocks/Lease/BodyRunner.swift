@@ -92,6 +92,7 @@ extension BodyRunner {
 
                     if !preparesWork {
                         let isCollected = collect()
+                        // The client has given the grant back if this task did not start in time.
                         guard isCollected else { throw ReturnedGrant() }
                     }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
@@ -135,20 +136,24 @@ extension BodyRunner {
             }
             removeStopHandler(stop)
 
-            var isReturned = false
-            if preparesWork { isReturned = !collect() }
-            span?.end(
-                progress.hasBegun && !isReturned && bodyError?.isCancellation == false ? bodyError : progress.lost)
+            // A body that prepares its work can end without calling `beginWork()`, which would collect the grant.
+            var isGivenBack = false
+            if preparesWork { isGivenBack = !collect() }
+            if let span {
+                let hasWorkFailed = progress.hasBegun && !isGivenBack && bodyError?.isCancellation == false
+                span.end(hasWorkFailed ? bodyError : progress.lost)
+            }
             await release(after: BodyEnd(hasBegun: progress.hasBegun, hasResult: progress.result != nil))
             scope?.leaveEnclosingScope()
 
-            if isReturned, progress.result == nil { throw ReturnedGrant() }
+            if isGivenBack, progress.result == nil { throw ReturnedGrant() }
             if let error = bodyError {
                 guard progress.hasBegun else { throw error }
                 throw client.behavior.error(
                     forBodyError: error, loss: progress.lost, wasCancelled: progress.wasCancelled, on: path)
             }
             if let lost = progress.lost { throw lost }
+            // A task that ends without an error or a loss has stored its result, so this only unwraps it.
             guard let result = progress.result else { throw LockError.cancelled(path) }
             return result()
         }

@@ -29,8 +29,9 @@ final class CancellationShield: Sendable {
         let enclosingLoss = EnclosingLoss(in: bodies, under: [], ignoring: lease)?.stopping { body?.cancel() }
         defer { enclosingLoss?.end() }
 
-        // A body that has only started the calling task shows that it depends on the work by cancelling that task. The
-        // same applies to a watchdog's closure, which a loss does not cancel.
+        // A body that has only started the calling task may not depend on the work. Its loss therefore stops the work
+        // only if the calling task is cancelled too, whether before or after the loss. The same applies to a watchdog's
+        // closure, which a loss does not cancel.
         let distantLoss = EnclosingLoss(in: bodies, under: Watchdog.enclosing, ignoring: lease, includingStarters: true)
         distantLoss?.stopping { [self] in
             let previous = stage.withLock { exchange(&$0, with: .enclosingLockLost) }
@@ -43,8 +44,10 @@ final class CancellationShield: Sendable {
     /// Records the caller's cancellation, and returns whether the body continues.
     func absorbsCancellation() -> Bool {
         let previous = stage.withLock { exchange(&$0, with: .cancelled) }
+        // The cancellation takes effect if the work has not begun, or if an enclosing lock has been lost.
         guard previous == .working else { return false }
 
+        // The caller can no longer stop work that hangs, so the hold needs a limit.
         if lease.contender.configuration.maximumHold == nil {
             lease.contender.limitHold(to: limit, forcesRelease: false)
             _ = lease.holder.onLoss { [client = lease.client, path = lease.path] reason in

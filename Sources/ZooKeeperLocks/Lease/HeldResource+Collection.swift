@@ -13,23 +13,34 @@ enum GrantCollection: Sendable {
     var isReturned: Bool { if case .returned = self { true } else { false } }
 }
 
+/// What happens when the time to collect a grant has elapsed.
+private enum CollectionTimeout {
+    case alreadyCollected
+    case postponed
+    /// `wasHeld` is `false` if the resource had already been lost or released.
+    case givenBack(wasHeld: Bool)
+}
+
 /// The client's threads keep a session alive even if all tasks hang. A grant that does not reach the application is
 /// therefore released, which is safe because no work has begun.
 extension HeldResource {
-    /// Starts the time within which a task must call ``collect()``.
+    /// Starts the time within which a task must call ``collect()``. That is the session timeout, or a much shorter limit
+    /// if the process seems to hang.
     ///
     /// - Parameter start: When the call's task was last known to run, or `nil` if it is running now.
     @inline(__always) func awaitCollection(in session: Session, callSince start: @autoclosure () -> Uptime? = nil) {
         let services = session.services
         let timeout = session.timeout
-        let limit = services.returnedGrants.withLock { $0 }.shortLimit(forCallSince: start(), sessionTimeout: timeout)
-        let expire: @Sendable () -> Void = { [self, isShort = limit != nil] in
+        let shortLimit = services.returnedGrants.withLock { $0 }
+            .shortLimit(forCallSince: start(), sessionTimeout: timeout)
+        let expire: @Sendable () -> Void = { [self, isShort = shortLimit != nil] in
             returnGrant(in: session, hadShortLimit: isShort)
         }
         withHoldState { state in
-            if let limit {
-                state.collection = .awaitedPrecisely(TimerThread.shared.schedule(atUptime: .now + limit, expire))
+            if let shortLimit {
+                state.collection = .awaitedPrecisely(TimerThread.shared.schedule(atUptime: .now + shortLimit, expire))
             } else {
+                // Almost every grant takes this branch, and deferred work costs much less than a precise timer.
                 let intervals = UInt64(timeout.milliseconds / DeferredWork.interval.milliseconds)
                 state.collection = .awaited(session, services.deferredWork.schedule(afterIntervals: intervals, expire))
             }
@@ -39,17 +50,20 @@ extension HeldResource {
     /// Restarts that time, because the call's task is running and about to wait for the servers.
     func postponeCollection() { withHoldState { $0.lastRequest = .now } }
 
-    /// Passes the grant to the task that waited for it, and returns `false` if it has been returned. If the call has a body,
-    /// the time limit still applies, because only the start of that body collects the grant.
+    /// Passes the grant to the task that waited for it, and returns `false` if the client has given it back. If the call
+    /// has a body, the time limit still applies, because only the start of that body collects the grant.
     func receive(for collector: CallPlan.Collector?) -> Bool {
         let bodyWillCollect = collector == .body && !isReturned
         if bodyWillCollect { return true }
         return collect()
     }
 
-    /// Returns `false` if the grant has been returned, in which case the call must wait again.
+    /// Records that the grant has reached its task, and cancels the time limit for that.
+    ///
+    /// - Returns: `false` if the client has already given the grant back, in which case the call must wait again.
     func collect() -> Bool {
         let previous = withHoldState { state in
+            // Clear the session, so that only the first call records below that the task has resumed.
             let next: GrantCollection = state.collection.isReturned ? .returned(nil) : .collected
             return exchange(&state.collection, with: next)
         }
@@ -68,11 +82,12 @@ extension HeldResource {
 
     var isReturned: Bool { withHoldState { $0.collection.isReturned } }
 
+    /// Gives back a grant that no task has collected in time, so that a hung task does not block other contenders.
     private func returnGrant(in session: Session, hadShortLimit: Bool) {
         let timeout = session.timeout
         let isResponding = client.isServerResponding
-        let (isUncollected, isHeld) = withHoldState { state in
-            if case .collected = state.collection { return (false, false) }
+        let outcome = withHoldState { state -> CollectionTimeout in
+            if case .collected = state.collection { return .alreadyCollected }
 
             // A task that has sent a request gets another timeout, which does not run while the servers are silent.
             let end = state.lastRequest.map { (isResponding ? $0 : .now) + timeout }
@@ -81,17 +96,17 @@ extension HeldResource {
                     self.returnGrant(in: session, hadShortLimit: false)
                 }
                 state.collection = .awaitedPrecisely(timer)
-                return (false, false)
+                return .postponed
             }
 
             state.collection = .returned(session)
             session.services.returnedGrants.withLock { $0.recordReturn(hadShortLimit: hadShortLimit, at: .now) }
-            return (true, state.loss == nil && !state.isReleased)
+            return .givenBack(wasHeld: state.loss == nil && !state.isReleased)
         }
 
-        guard isUncollected else { return }
+        guard case .givenBack(let wasHeld) = outcome else { return }
         releaseUncollected()
-        guard isHeld else { return }
+        guard wasHeld else { return }
         client.reportLimited(
             .error,
             "released a lock because its task did not start the work in time; check for a deadlock, or for blocked threads or actors",
@@ -100,6 +115,7 @@ extension HeldResource {
 }
 
 extension Lease {
-    /// Makes a recipe that has prepared its work a holder. Throws ``ReturnedGrant`` if its task has hung before.
+    /// Makes a recipe that has prepared its work a holder. Throws ``ReturnedGrant`` if the client has given the
+    /// grant back because its task hung.
     func beginWork() throws { if !collect() { throw ReturnedGrant() } }
 }

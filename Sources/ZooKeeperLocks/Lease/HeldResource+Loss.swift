@@ -22,6 +22,7 @@ struct HolderStop: Sendable {
     /// so a timer cancels them if one stream takes a quarter of the stop margin (from 25 to 150 ms).
     func perform(on client: ZooKeeperClient, endStream: (Int) -> Void) {
         let cancel: @Sendable () -> Void = { for handler in handlers { handler(reason) } }
+        // A timer may already have called the handlers, which tolerate a second call.
         defer { cancel() }
         guard !streamKeys.isEmpty else { return }
 
@@ -94,6 +95,7 @@ extension HeldResource {
     func performLossSteps(begin: (LossReason) -> Void = { _ in }) -> LossReason? {
         let report = withHoldState { $0.takeReport() }
         if let report { begin(report.reason) }
+        // Stopping is a separate step, which can be pending even if this call has nothing to report.
         stopHolder()
         guard let report else { return nil }
 

@@ -38,17 +38,20 @@ extension HeldResource {
     func limitHold(to limit: Duration, from start: Uptime = .now, forcesRelease: Bool = true) {
         let limit = limit.bounded
         let end = (start + limit).instant
-        @Sendable func restartsAfterProgress(_ holder: Self) -> Bool {
+        /// Starts the limit again if the holder has reported progress since `start`, and returns whether it did.
+        @Sendable func restartAfterProgress(_ holder: Self) -> Bool {
             guard let progress = holder.withHoldState({ $0.lastProgress }), progress > start else { return false }
             holder.limitHold(to: limit, from: progress, forcesRelease: forcesRelease)
             return true
         }
 
         schedule(at: end - limit / 10) { holder in
-            guard !restartsAfterProgress(holder) else { return }
+            let hasRestarted = restartAfterProgress(holder)
+            guard !hasRestarted else { return }
             holder.notify(.holdEnds(end))
             holder.schedule(at: end) { holder in
-                guard !restartsAfterProgress(holder) else { return }
+                let hasRestarted = restartAfterProgress(holder)
+                guard !hasRestarted else { return }
                 holder.endEarly(.heldTooLong)
                 // Start the grace period when the holder is notified, because a process that was paused has had no time
                 // to stop.

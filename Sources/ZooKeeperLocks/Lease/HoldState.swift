@@ -161,8 +161,10 @@ struct HoldState<Event: HoldEvent>: Sendable {
         isReleased = true
 
         var release = Release(hasPendingLoss: pending.stop || mustReportLoss)
+        // If a loss has yet to be reported, that report ends the hold in the metrics instead.
         if !mustReportLoss { release.hold = hold.take() }
-        guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return release }
+        let needsCleanup = !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty
+        guard needsCleanup else { return release }
 
         // The steps of a loss finish the streams, after they have delivered its event.
         if loss == nil {

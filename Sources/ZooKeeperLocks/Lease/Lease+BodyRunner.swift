@@ -7,6 +7,8 @@ extension Lease: BodyRunner {
 
     var client: ZooKeeperClient { contender.client }
 
+    /// Arranges for `body` to be cancelled on a loss. A body that would not end by itself, such as a leader's, is also
+    /// cancelled when the client begins to shut down.
     func addStopHandler(for body: RunningBody) -> BodyStopID {
         let handler = holder.addLossHandler(
             LossHandler(

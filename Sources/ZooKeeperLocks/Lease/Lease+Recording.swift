@@ -34,6 +34,7 @@ extension Lease {
                 try Task.checkCancellation()
                 stopWaiting()
             }
+            // A caller that still waits receives a loss as its error, so log that only if it has stopped waiting.
             if case .failure(let error) = result, error.category != .lost || outcome.current != nil {
                 client.reportLimited(
                     .error, "finished work could not be recorded, so it may run again", context: holder.logContext,
@@ -50,7 +51,11 @@ extension Lease {
         defer { bodyLoss?.end() }
         let watchdogLoss = Watchdog.afterEnclosingLoss(ignoring: self) { outcome.resolve(nil) }
         defer { watchdogLoss?.end() }
-        if limit == nil, await outcome.valueUnlessCancelled() == nil { stopWaiting() }
+        let endsOnCancellation = limit == nil
+        if endsOnCancellation {
+            let wasCancelled = await outcome.valueUnlessCancelled() == nil
+            if wasCancelled { stopWaiting() }
+        }
         return await outcome.value()
     }
 
@@ -63,11 +68,13 @@ extension Lease {
         let writer = ZooKeeperClient.$keepsPlace.withValue(true) { Task { await Result(awaiting: write) } }
         let session = contender.session
         let registration = session?.observe { if case .ended = $0 { writer.cancel() } }
-        if case .ended? = registration?.1 { writer.cancel() }
+        if let (_, initialStatus) = registration, case .ended = initialStatus { writer.cancel() }
 
         let monitor = Task {
             try await waitUntilOverdue()
+            // Nothing resolves this promise, so the sleep lasts until a shutdown begins or the session ends.
             await client.sleep(until: Promise(), in: session)
+            // A server that responds gets a little more time to complete the write.
             if client.isServerResponding { try await Task.sleep(for: Contender.cleanupTimeout) }
             while session?.isBacklogMoving == true { try await Task.sleep(for: Contender.cleanupTimeout) }
             writer.cancel()
@@ -75,8 +82,9 @@ extension Lease {
 
         let result = await writer.value
         monitor.cancel()
-        if let registration { session?.removeObserver(registration.0) }
+        if let (observer, _) = registration { session?.removeObserver(observer) }
         return result.mapError { error in
+            // The write is interrupted only when the session or the client ends, so report that as a loss.
             guard error.isCancellation || error.category == .shuttingDown else { return error }
             let reason = currentLoss() ?? (client.state == .closed ? .clientClosed : .sessionExpired)
             return .lost(path, reason, token: fencingToken)

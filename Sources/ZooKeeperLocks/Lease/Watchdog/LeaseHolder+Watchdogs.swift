@@ -17,22 +17,26 @@ extension LeaseHolder {
         return requestRelease()
     }
 
-    /// Waits for the release if the last closure ends soon. A closure whose last statement resumes its body
-    /// ends just after that body, and the caller's next attempt must not find the lock busy.
+    /// How long the caller of a body that has ended waits for the closures of its watchdogs.
+    private static var closureWait: Duration { .milliseconds(100) }
+    private static var closureWaitAfterLoss: Duration { .milliseconds(10) }
+
+    /// Waits briefly for the last watchdog's closure to end and release the lock. A closure whose last statement resumes
+    /// its body ends just after that body, and the caller's next attempt must not find the lock busy.
     func waitBrieflyForWatchdogs() async {
         guard let wait = withHoldState(\.watchdogWait) else { return }
 
-        let timer = TimerThread.shared.schedule(at: .now + .milliseconds(100)) { wait.resolve(()) }
+        let timer = TimerThread.shared.schedule(at: .now + Self.closureWait) { wait.resolve(()) }
         // After a loss, the caller may have to stop the closure before the kill, which can be only 100 ms away.
         let lossHandler = onLoss { _ in
-            TimerThread.shared.schedule(at: .now + .milliseconds(10)) { wait.resolve(()) }
+            TimerThread.shared.schedule(at: .now + Self.closureWaitAfterLoss) { wait.resolve(()) }
         }
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { wait.resolve(()) }
         await wait.value()
         enclosingLoss?.end()
         removeLossHandler(lossHandler)
         TimerThread.shared.cancel(timer)
-        // The end of a turn need not release the process's contender.
+        // If the release has begun, wait for its cleanup. The end of a turn need not release the process's contender.
         if contender.isReleased { await contender.release() }
     }
 

@@ -55,6 +55,7 @@ extension Watchdog {
         on client: ZooKeeperClient, _ cleanup: @escaping @Sendable () async -> Value
     ) async -> Value? {
         let session = client.currentSession
+        // This observer ignores all events. It exists only to delay a shutdown until it is removed.
         let shutdownDelay = session?.observe(delaysShutdown: true) { _ in }.0
         let outcome = Promise<Value?>()
         Task.detached {

@@ -37,16 +37,18 @@ struct WatchdogPolicy: Sendable {
     private var endOfMargin: Uptime?
 
     mutating func decide(_ lease: Observation, at now: Uptime) -> Decision {
+        // In both of these cases, the closure has already used up its time to stop.
         let isForciblyReleased = lease.isReleased && lease.isOverdue
         if isForciblyReleased || lease.isAbandoned { return .killNow }
 
         if lease.mayHavePassedOn {
+            // The closure gets one stop margin from the first such observation, but never more than the lease.
             let end = endOfMargin ?? now + lease.stopMargin
             endOfMargin = end
             return .kill(at: min(end, lease.validUntil), startsHeartbeats: false)
         }
 
-        // A missing znode can turn out to have been replaced by a downgrade.
+        // Forget an earlier margin, because a missing znode can turn out to have been replaced by a downgrade.
         endOfMargin = nil
         return .kill(at: lease.validUntil, startsHeartbeats: lease.needsHeartbeats(at: now))
     }
