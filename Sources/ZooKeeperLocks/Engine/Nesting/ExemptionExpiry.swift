@@ -20,12 +20,14 @@ final class ExemptionExpiry: Sendable {
         // Not detached, because a task finds its service through a task-local value.
         let task = Task { [client, exemption] in
             await withDiscardingTaskGroup { group in
+                // The child task waits for the client's shutdown, and this task for that of the service.
                 group.addTask {
                     guard await exemption.clientSponsors.haveEnded() else { return }
                     if await client.shutdownBegan.valueUnlessCancelled() != nil { abandonWait() }
                 }
                 guard await exemption.serviceSponsors.haveEnded() else { return }
                 await ServiceShutdown.observe {
+                    // Nothing resolves this promise, so the observation lasts until `end()` cancels the task.
                     _ = await Promise<Void>().valueUnlessCancelled()
                 } onShutdown: {
                     abandonWait()

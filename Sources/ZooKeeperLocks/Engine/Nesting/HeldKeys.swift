@@ -63,7 +63,9 @@ final class HeldKeys: BodyGrant {
             return outer
         }
         guard let inner = try await queue.join(outer, plan, file: file, line: line) else { return nil }
-        guard lease.deferRelease() else {
+        // The stripes protect this call's keys too, so they must stay locked if the outer body releases its lease.
+        let isReleaseDeferred = lease.deferRelease()
+        guard isReleaseDeferred else {
             inner.scope?.leaveEnclosingScope()
             return nil
         }

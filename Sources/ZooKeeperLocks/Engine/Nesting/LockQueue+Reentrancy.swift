@@ -37,6 +37,7 @@ extension LockQueue {
                 enclosing = outer
                 break
             }
+            // The join fails if the scope has ended or been downgraded in the meantime, so the loop checks again.
             if let joined = try await join(outer, plan, file: file, line: line) { return joined }
         }
         let lease = try await acquire(enclosing)

@@ -7,7 +7,7 @@ package final class NestedWait: Sendable {
     /// How long a task waits before the check. Tests bind a shorter delay.
     @TaskLocal package static var checkDelay = Duration.seconds(10)
 
-    /// The most recent check. Checks run one at a time, so that many slow waits cannot flood the servers with reads.
+    /// The most recent check of any wait in this process.
     private static let lastCheck = Locked<Task<Void, Never>?>(nil)
 
     private struct State {
@@ -40,6 +40,8 @@ package final class NestedWait: Sendable {
         check?.cancel()
     }
 
+    /// Queues a check behind the process's earlier ones. Checks run one at a time, so that many slow waits cannot flood
+    /// the servers with reads.
     private func startCheck(_ client: ZooKeeperClient) {
         state.withLock { state in
             guard !state.isEnded else { return }

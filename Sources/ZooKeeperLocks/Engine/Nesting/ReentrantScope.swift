@@ -174,6 +174,7 @@ final class ReentrantScope: Sendable {
         state.withLock { $0.lease }?.holder.withHoldState { $0.loss }.map(Admission.lost) ?? .ended
     }
 
+    /// Ends the wait of `turn` with the result of `admission`, and admits the scopes behind it that now fit.
     private func withdraw(_ turn: PlainWait<Admission>, _ admission: (_ ahead: Int) -> Admission) {
         let (ahead, next) = state.withLock { state -> (Int?, [PlainWait<Admission>]) in
             guard let index = state.waiting.firstIndex(where: { $0.turn === turn }) else { return (nil, []) }
@@ -182,7 +183,7 @@ final class ReentrantScope: Sendable {
         }
         // If the scope was already admitted, there is nothing to withdraw and it stays inside.
         if let ahead { turn.finish(admission(ahead)) }
-        for turn in next { turn.finish(.admitted) }
+        for successor in next { successor.finish(.admitted) }
     }
 
     /// Admits waiting scopes in order for as long as they fit the remaining capacity.

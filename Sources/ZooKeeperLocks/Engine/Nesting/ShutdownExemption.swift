@@ -18,8 +18,7 @@ struct ShutdownExemption {
         }
     }
 
-    /// How many nested tasks may lie between a body that began during a shutdown and an exempt request. Without a
-    /// limit, the shutdown would never end if each body awaited a task that runs the next one.
+    /// How many nested tasks may lie between a body that began during a shutdown and an exempt request.
     static let maximumTaskDistance = 8
 
     private(set) var clientSponsors = Sponsors()
@@ -43,7 +42,7 @@ extension ShutdownExemption {
     /// - Parameters:
     ///   - paths: The requested paths.
     ///   - client: The client that makes the request; `nil` if only ``fromService`` matters.
-    ///   - bodies: The bodies that enclose the calling task.
+    ///   - bodies: The bodies that enclose the calling task, outermost first.
     init(for paths: [NodePath], on client: ZooKeeperClient?, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing)
     {
         var isTooDeep = false
@@ -56,12 +55,14 @@ extension ShutdownExemption {
             // An unstructured task that requests the lock of the body that started it is the next holder, not part of
             // the current one. If it were exempt, a chain of such tasks could delay the shutdown indefinitely.
             guard enclosing.awaitsCurrentTask || Set(paths).isDisjoint(with: held) else {
+                // Drop the sponsors further out too. Only a body inside this one can still exempt the request.
                 self = .none
                 continue
             }
             serviceSponsors.add(enclosing)
             guard let client, enclosing.body.belongs(to: client) else { continue }
             if enclosing.body.beganDuringShutdown {
+                // Without this limit, the shutdown would never end if each body awaited a task that runs the next one.
                 if enclosing.taskDistance > Self.maximumTaskDistance { isTooDeep = true }
                 // If such a body could exempt tasks that outlive it, each holder could leave a successor behind.
                 guard enclosing.awaitsCurrentTask else { continue }

@@ -59,6 +59,7 @@ struct WaitPlan: Sendable {
         let bodies = RunningBody.enclosing
         enclosingLoss = EnclosingLoss.ofCurrentTask(in: bodies)
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet || ServiceShutdown.hasBegun else {
+            // In the usual case, the caller holds nothing and its service is running, so the checks below cannot apply.
             caller = .init()
             isForHolder = false
             endsWithService = timeout != .zero
@@ -72,6 +73,7 @@ struct WaitPlan: Sendable {
             ? .none : ShutdownExemption(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
         isForHolder = exemption.fromClient
         guard timeout != .zero else {
+            // A call that only tries the lock has no wait that could deadlock or delay a shutdown.
             endsWithService = false
             return
         }
@@ -79,25 +81,23 @@ struct WaitPlan: Sendable {
         let isTooLate = obeysService && ServiceShutdown.hasBegun
         endsWithService = obeysService && !isTooLate
         if isTooLate {
+            // The service is already shutting down, so take the lock only if it is free.
             self.timeout = .zero
             obstacle = .shutdown
             return
         }
+        // The wait of a cancelled task ends immediately, so it cannot deadlock either.
         guard !Task.isCancelled else { return }
         exemptionExpiry = ExemptionExpiry(exemption, on: lockQueue.client)
         let requested = paths ?? [lockQueue.path]
         if timeout != nil {
+            // The timeout ends any deadlock, so only remember the conflict for its error.
             obstacle = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested).map {
                 .ownLease(ConflictReport($0))
             }
         } else if let conflict = held.conflict(with: lockQueue.policy, on: requested, includingReaders: true) {
             try Self.checkForSelfDeadlock(lockQueue, paths: paths, holding: held)
-            let timer = TimerThread.shared.schedule(at: .now + Self.warningDelay) {
-                guard conflict.lease.isHeld else { return }
-                ConflictReport(conflict).warn(
-                    "a task is waiting for a lock that the body which started it still holds; "
-                        + "if that body awaits the task, they are deadlocked")
-            }
+            let timer = Self.scheduleDeadlockWarning(for: conflict)
             obstacle = .parentBodyLease(timer)
         }
         // A shared contender outlives the wait of any one task, so its record cannot say what that task holds.
@@ -105,6 +105,16 @@ struct WaitPlan: Sendable {
         nested = NestedWait(
             for: requested, on: lockQueue.client,
             holding: HeldByEnclosingProcess.nodes + Nesting.nodesAwaitingCurrentTask(in: bodies))
+    }
+
+    /// Logs a warning if the conflict lasts. A deadlock is not certain, because the holder may still release the lock.
+    private static func scheduleDeadlockWarning(for conflict: Nesting.Conflict) -> TimerThread.ID {
+        TimerThread.shared.schedule(at: .now + warningDelay) {
+            guard conflict.lease.isHeld else { return }
+            ConflictReport(conflict).warn(
+                "a task is waiting for a lock that the body which started it still holds; "
+                    + "if that body awaits the task, they are deadlocked")
+        }
     }
 
     /// Counts the call as waiting, and sets its deadline.
@@ -124,8 +134,10 @@ struct WaitPlan: Sendable {
             if let timeout, let end = call.deadline { limit = (timeout.bounded, end) }
             return
         }
+        // A call that only tries the lock waits for no contender, but its wait for the servers needs a limit.
         var length = client.behavior.responseLimit
-        if call.waits, obstacle == nil { length = min(length, Self.lastTryLimit) }
+        let hasUsedUpTimeout = call.waits && obstacle == nil
+        if hasUsedUpTimeout { length = min(length, Self.lastTryLimit) }
         limit = (length, .now + length)
     }
 
@@ -145,6 +157,7 @@ struct WaitPlan: Sendable {
         }
         wait.start(until: end ?? limit?.end) { reason in
             handler(reason)
+            // The cleanup has only now begun, so an earlier loss of an enclosing lock could not skip it.
             loss.notifyAgain()
         }
     }
@@ -164,6 +177,7 @@ struct WaitPlan: Sendable {
     /// Adds the cause to a timeout error if it was known from the start that the wait could not succeed.
     @inline(never) func explaining(_ error: LockError) -> LockError {
         guard let obstacle else { return error }
+        // The shutdown has reduced the wait to one try, which can also time out while it waits for the servers.
         if case .shutdown = obstacle, case .session(let cause) = error, cause.code == .requestTimedOut {
             return .shuttingDown(cause.path)
         }
@@ -175,6 +189,7 @@ struct WaitPlan: Sendable {
             conflict.warn("a wait timed out because the calling task already holds the lock")
             holder?.lockHeldByCaller = conflict.path
             return .timedOut(path, ahead: ahead, holder: holder)
+        // This obstacle is recorded only for a wait without a timeout.
         case .parentBodyLease: return error
         }
     }
