@@ -40,7 +40,7 @@ struct ContenderName: Hashable, Sendable {
     private static func parse(_ text: Text) -> (claim: Claim, number: Int32)? {
         let isProtected = has(protectedPrefix, at: 0, text)
         let start = isProtected ? protectedPrefix.count : 0
-        // kazoo's identifier has neither a prefix nor hyphens.
+        // Only kazoo omits the prefix, and its identifier has 32 digits without hyphens.
         guard let length = identifierLength(at: start, text), isProtected || length == 32,
             let (claim, end) = claim(at: start + length, isProtected, text),
             let number = number(from: end, text)
@@ -51,9 +51,10 @@ struct ContenderName: Hashable, Sendable {
     /// Returns the length of the identifier, which is 36 for a UUID with hyphens and 32 for one without. Returns `nil`
     /// if there is no valid identifier.
     private static func identifierLength(at start: Int, _ text: Text) -> Int? {
-        // A marker and ten digits follow the identifier in every name.
+        // A marker and ten digits follow the identifier in every name, so even one without hyphens is longer than this.
         guard text.count > start + 36 else { return nil }
         let bytes = UnsafeRawBufferPointer(text)
+        /// Counts the hexadecimal digits among eight characters.
         func digits(from first: Int) -> Int {
             bytes.loadUnaligned(fromByteOffset: start + first, as: UInt64.self).hexadecimalDigits
         }
@@ -62,6 +63,7 @@ struct ContenderName: Hashable, Sendable {
         let hasHyphens =
             hasHyphen(at: start + 8, text) && hasHyphen(at: start + 13, text) && hasHyphen(at: start + 18, text)
             && hasHyphen(at: start + 23, text)
+        // The first 32 characters must be the four hyphens and 28 digits, and the last eight must all be digits.
         return hasHyphens && count == 28 && digits(from: 28) == 8 ? 36 : nil
     }
 
@@ -70,10 +72,11 @@ struct ContenderName: Hashable, Sendable {
         for marker in markers where has(marker.text, at: start, text) {
             return (marker.claim, start + marker.text.count)
         }
+        // Otherwise it can only be `-permits-<count>-`, which this library always writes with the protected prefix.
         guard isProtected, has(permits, at: start, text) else { return nil }
-        let first = start + permits.count
-        let (count, end) = magnitude(from: first, text)
-        guard end - first <= maximumCountLength, count > 0, hasHyphen(at: end, text) else { return nil }
+        let firstDigit = start + permits.count
+        let (count, end) = magnitude(from: firstDigit, text)
+        guard end - firstDigit <= maximumCountLength, count > 0, hasHyphen(at: end, text) else { return nil }
         return (.permits(count), end + 1)
     }
 

@@ -10,7 +10,9 @@ enum KeyName {
 
     private static let digits = Array("0123456789ABCDEF".utf8)
 
+    /// Returns the znode name for `key`, with all reserved bytes percent-encoded.
     static func name(for key: String) -> String {
+        // ZooKeeper rejects `.` and `..`, and a contender's name would count as an entry in the parent's queue.
         let escapesFirst = key == "." || key == ".." || ContenderName(key) != nil
         return key.withBytes { bytes in
             guard escapesFirst || !bytes.allSatisfy(isUnreserved) else { return key }

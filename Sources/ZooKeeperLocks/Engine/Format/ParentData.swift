@@ -17,6 +17,9 @@ enum ParentData: Hashable, Sendable {
     /// The initial data of a lock's parent znode.
     static let empty = Array((mark + "\n").utf8)
 
+    /// Returns whether `data` begins with the line that shows that this library has written it.
+    static func hasMark(_ data: [UInt8]) -> Bool { data.starts(with: empty) }
+
     static func recording(_ head: String) -> [UInt8] { Array("\(mark)\nhead \(head)\n".utf8) }
 
     static func semaphore(_ permits: Int) -> [UInt8] { Array("\(mark)\npermits \(permits)\n".utf8) }
@@ -41,7 +44,7 @@ enum ParentData: Hashable, Sendable {
     var permits: Int? { if case .ours(_, let permits) = self { permits } else { nil } }
 
     init(_ data: [UInt8]) {
-        guard data.starts(with: Self.empty) else {
+        guard Self.hasMark(data) else {
             self = .foreign
             return
         }

@@ -35,6 +35,8 @@ enum ReplayProtection: Hashable, Sendable {
 
     /// Appends the placeholders' operations, and returns the path and mode with which to create the contender's znode.
     ///
+    /// Each placeholder has a name that the znode may get, and is deleted again in the same transaction.
+    ///
     /// - Parameters:
     ///   - createsPath: Whether the same transaction creates `path`.
     ///   - readsZxid: Whether to write to a placeholder, for the transaction ID in the result.
@@ -56,6 +58,7 @@ enum ReplayProtection: Hashable, Sendable {
         }
         if case .ifNextNumber(let numbers) = self {
             for (index, number) in numbers.enumerated() {
+                // Each placeholder uses up one number, so the znode's own number is higher by their count.
                 let digits = String(number + Int32(numbers.count))
                 let zeros = String(repeating: "0", count: 10 - digits.utf8.count)
                 let node = path.appending(unchecked: String(joining: prefix, zeros, digits))
