@@ -4,6 +4,9 @@ import ZooKeeper
 
 /// Lets the guardian close the session of a zklock that was killed. Their socket takes the place of a session file.
 struct CrashRelease {
+    /// How long the guardian tries to close the session, in addition to the delay.
+    private static let closeTimeout = Duration.seconds(20)
+
     private var configuration: ZooKeeperClient.Configuration
     private let holderDelay: Duration?
     private let zklock: pid_t = getpid()
@@ -22,9 +25,13 @@ struct CrashRelease {
 
     /// Exits, after closing the session if that is safe. Call this once zklock's socket has closed.
     func exit() -> Never {
-        guard var dead = session, let delay = hasStartedCommand ? holderDelay : .zero, !hasChildren,
-            waitForZklockToExit()
-        else { Glibc.exit(0) }
+        guard var dead = session else { Glibc.exit(0) }
+        // Remote work can outlast a command, so its lock is released early only with `--release-after-crash`.
+        guard let delay = hasStartedCommand ? holderDelay : .zero else { Glibc.exit(0) }
+        // A remaining process of the command, or zklock itself, may still rely on the lock.
+        guard !hasChildren else { Glibc.exit(0) }
+        let hasZklockExited = waitForZklockToExit()
+        guard hasZklockExited else { Glibc.exit(0) }
         dead.closeDelay = delay
         // A script may be waiting for the end of the command's output.
         StandardDescriptors.detachInputAndOutput()
@@ -32,7 +39,7 @@ struct CrashRelease {
         // This ends the process even if it cannot start any thread.
         signal(SIGALRM) { _ in _exit(0) }
         SignalMask.all.without(SIGALRM).apply()
-        alarm(UInt32((delay + .seconds(20)).components.seconds))
+        alarm(UInt32((delay + Self.closeTimeout).components.seconds))
         Zklock.runAsync { [configuration, dead] in
             _ = try await ZooKeeperClient.with(configuration) { try await $0.closeSession(of: dead) }
         }

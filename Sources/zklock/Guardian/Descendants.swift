@@ -20,11 +20,12 @@ enum Descendants {
     /// - Returns: Whether any process was signalled.
     @discardableResult
     static func send(_ signals: Int32..., includingGroup group: pid_t, isCommandRunning: Bool) -> Bool {
-        let earlier = isCommandRunning ? nil : visible
+        let foundBeforeSignal = isCommandRunning ? nil : visible
         // The ID of an empty group can be reused, so signal the group only while a child is known to be in it.
         let signalsGroup = RunningChildren.exist(inGroup: group)
-        var wasSent = signalsGroup && send(signals, to: -group)
-        for entry in earlier ?? visible {
+        var wasSent = false
+        if signalsGroup { wasSent = send(signals, to: -group) }
+        for entry in foundBeforeSignal ?? visible {
             if signalsGroup, entry.group == group { continue }
             if send(signals, to: entry.pid) { wasSent = true }
         }

@@ -38,13 +38,16 @@ struct StopPlan: Hashable, Sendable {
 }
 
 extension Guardian {
+    /// Takes the steps of a stop that are due: the stop signal before the lease expires, then SIGKILL, and finally the
+    /// report of any processes that survive it.
     mutating func stopWhenDue() {
         guard child != nil else { return }
         let now = BootTime.now
         if !isLost, now >= stop.stopDue { beginStop(overdue: true) }
         guard let killDue = stop.killDue else { return }
         finishIfAllExited()
-        guard child != nil, now >= killDue else { return }
+        let hasFinished = child == nil
+        guard !hasFinished, now >= killDue else { return }
         if stop.killEnd == nil { notify(.killing) }
         // Count from the first kill, which is late if the guardian was suspended.
         let end = stop.killEnd ?? now + Descendants.killTimeout
@@ -75,7 +78,9 @@ extension Guardian {
         while BootTime.now < end {
             killAll(until: end)
             reapAll()
-            if waitpid(-1, nil, WNOHANG) < 0, errno == ECHILD { break }
+            let haveAllExited = waitpid(-1, nil, WNOHANG) < 0 && errno == ECHILD
+            if haveAllExited { break }
+            // Give the killed processes a moment to exit.
             usleep(2000)
         }
         finishWithSurvivors()

@@ -30,11 +30,10 @@ struct Guardian {
     private let command: [[CChar]]
     private let terminal: ForegroundTerminal?
     private let originalMask: SignalMask
-    /// The pending start request. All messages queued behind it are read before the command starts, because the request
-    /// may be out of date if the guardian was suspended.
+    /// The pending start request. It may be out of date if the guardian was suspended.
     private var start: GuardianRequest.Start?
     /// Signals to forward once the command has started.
-    private var signals: [Int32] = []
+    private var pendingSignals: [Int32] = []
     var child: pid_t?
     /// The command's status from `waitpid`, once it has ended.
     var status: Int32?
@@ -82,14 +81,16 @@ struct Guardian {
         // also allows it to change the terminal's foreground group.
         SignalMask.all.without(SIGCHLD).apply()
         SignalPipe.install(SIGCHLD)
-        guard ThisProcess.becomeSubreaper() else { exit(125) }
+        guard ThisProcess.becomeSubreaper() else { exit(ExitStatus.failed.rawValue) }
         while true {
             let hasMessage = wait()
+            // SIGCHLD only serves to end the wait.
             _ = SignalPipe.read()
             // Reap first, so that a command that has already exited by itself is not treated as stopped by a request
             // that is read now.
             reap()
             if let status, !stop.hasBegun { ended(status) }
+            // Start only when no message is queued, because a later one can make the start request out of date.
             if hasMessage { receiveRequest() } else { startIfRequested() }
             stopWhenDue()
             limitMonitor.check()
@@ -104,14 +105,22 @@ struct Guardian {
             pollfd(fd: socket.descriptor, events: Int16(POLLIN), revents: 0),
             pollfd(fd: SignalPipe.reader, events: Int16(POLLIN), revents: 0),
         ]
-        let due = child == nil ? limitMonitor.due : stop.nextDue
-        let milliseconds = due.map { max(0, ($0 - BootTime.now + 999_999) / 1_000_000) } ?? (start == nil ? -1 : 0)
+        let milliseconds = pollTimeout
         while true {
             let count = poll(&descriptors, nfds_t(descriptors.count), Int32(clamping: milliseconds))
             // Poll again before starting the command, because an interrupted poll may have missed a queued message.
             if count < 0, errno == EINTR, start != nil { continue }
             return count > 0 && descriptors[0].revents != 0
         }
+    }
+
+    /// The milliseconds until the guardian has to act without an event, rounded up so that it does not wake too early.
+    private var pollTimeout: Int64 {
+        let due = child == nil ? limitMonitor.due : stop.nextDue
+        if let due { return max(0, (due - BootTime.now + 999_999) / 1_000_000) }
+        let unlimited: Int64 = -1
+        // A pending start only has to check for queued messages.
+        return start == nil ? unlimited : 0
     }
 
     private mutating func receiveRequest() {
@@ -123,6 +132,7 @@ struct Guardian {
         switch request {
         case .ready: limitMonitor.stopChecking()
         case .session(let text): crashRelease.session = SessionRecord(text: text)
+        // zklock has released the previous term's lock, so that term's command no longer counts once it has ended.
         case .waiting: crashRelease.hasStartedCommand = child != nil
         case .start(let start):
             guard child == nil else { return }
@@ -131,23 +141,9 @@ struct Guardian {
             self.start = start
         case .extend(let deadline):
             stop.deadline = deadline
-        case .signal(let number):
-            if start != nil {
-                signals.append(number)
-            } else if let child, status == nil {
-                kill(-child, number)
-            } else if let child, isWaitingForDescendants, number != SIGTSTP {
-                let wasSent = Descendants.send(number, includingGroup: child, isCommandRunning: false)
-                if wasSent { backgroundWork.received(number, stopSignal: stopSignal) }
-                // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants
-                // to stop them too.
-                guard number == SIGINT, !stop.hasBegun else { return }
-                status = number
-                endedWithTerminal = false
-                ended(number)
-            }
+        case .signal(let number): forward(number)
         case .resume:
-            guard let child, status == nil, !stop.hasBegun else { return }
+            guard let child, !hasCommandExited, !stop.hasBegun else { return }
             if hadTerminal, let terminal, terminal.isJobInForeground { terminal.give(to: child) }
             kill(-child, SIGCONT)
         case .stop:
@@ -157,8 +153,34 @@ struct Guardian {
             guard start != nil || child != nil else { return }
             isResigning = true
             notify(.resigning)
-            handle(.signal(start?.stopSignal ?? stopSignal))
+            forward(start?.stopSignal ?? stopSignal)
         }
+    }
+
+    private var hasCommandExited: Bool { status != nil }
+
+    /// Forwards a signal to the command or, after its exit, to the processes that `--wait-for-all` waits for.
+    private mutating func forward(_ number: Int32) {
+        let isAboutToStart = start != nil
+        if isAboutToStart {
+            pendingSignals.append(number)
+        } else if let child, !hasCommandExited {
+            kill(-child, number)
+        } else if let child, isWaitingForDescendants, number != SIGTSTP {
+            forwardToDescendants(number, includingGroup: child)
+        }
+    }
+
+    private mutating func forwardToDescendants(_ number: Int32, includingGroup group: pid_t) {
+        let wasSent = Descendants.send(number, includingGroup: group, isCommandRunning: false)
+        if wasSent { backgroundWork.received(number, stopSignal: stopSignal) }
+        // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants to stop
+        // them too.
+        guard number == SIGINT, !stop.hasBegun else { return }
+        // Continue as if the signal had killed the command, whose wait status would then be the signal's number.
+        status = number
+        endedWithTerminal = false
+        ended(number)
     }
 
     private mutating func startIfRequested() {
@@ -168,13 +190,13 @@ struct Guardian {
         guard BootTime.now < stop.stopDue else { return cancelStart() }
         self.start = nil
         begin(start)
-        if let child { for number in signals { kill(-child, number) } }
-        signals = []
+        if let child { for number in pendingSignals { kill(-child, number) } }
+        pendingSignals = []
     }
 
     private mutating func cancelStart() {
         start = nil
-        signals = []
+        pendingSignals = []
         stop = StopPlan()
         isResigning = false
         notify(.notStarted)
@@ -190,9 +212,9 @@ struct Guardian {
         setenv("ZKLOCK_NODE", start.node, 1)
         setenv("ZKLOCK_TOKEN", start.token, 1)
         if let periodStart = start.periodStart { setenv("ZKLOCK_PERIOD_START", "\(periodStart)", 1) }
-        let foreground = start.takesTerminal && terminal?.isJobInForeground == true ? terminal?.descriptor : nil
+        let takesTerminal = start.takesTerminal && terminal?.isJobInForeground == true
         let process = ChildProcess(
-            arguments: command, mask: originalMask, terminal: foreground)
+            arguments: command, mask: originalMask, terminal: takesTerminal ? terminal?.descriptor : nil)
         if start.reportsTerminalSignals, terminal != nil { signalMonitor = TerminalSignalMonitor(reportingTo: socket) }
         switch process.start() {
         case .success(let pid):
@@ -201,9 +223,10 @@ struct Guardian {
             notify(.started(pid: pid))
         case .failure(let error):
             // The child may have become the foreground group before the launch failed.
-            if let terminal, foreground != nil { terminal.give(to: terminal.job) }
+            if let terminal, takesTerminal { terminal.give(to: terminal.job) }
             signalMonitor?.stop()
             notify(.failed(error.code))
+            // zklock derives its own exit status from that report, and starts no further command.
             exit(0)
         }
     }
@@ -214,19 +237,24 @@ struct Guardian {
 
     // MARK: Children
 
-    /// Reaps exited children, which include the command and any orphans reparented to the guardian.
+    /// Reaps exited children, which include the command and any orphans reparented to the guardian. Also
+    /// handles a suspension of the command.
     private mutating func reap() {
         while child != nil {
             var status: Int32 = 0
             let pid = waitpid(-1, &status, WNOHANG | WUNTRACED)
             guard pid > 0 else { return }
-            if pid == signalMonitor?.pid, WaitStatus(status).suspendedBy == nil { signalMonitor = nil }
-            if WaitStatus(status).suspendedBy == nil { backgroundWork.processExited(WaitStatus(status)) }
-            guard pid == child else { continue }
-            if let signal = WaitStatus(status).suspendedBy { suspended(by: signal) } else { self.status = status }
+            if let signal = WaitStatus(status).suspendedBy {
+                if pid == child { suspended(by: signal) }
+                continue
+            }
+            if pid == signalMonitor?.pid { signalMonitor = nil }
+            backgroundWork.processExited(WaitStatus(status))
+            if pid == child { self.status = status }
         }
     }
 
+    /// Handles a suspension of the command. If it is part of job control, zklock is notified and suspends itself too.
     private mutating func suspended(by signal: Int32) {
         guard let child, !stop.hasBegun else { return }
         let isForeground = terminal?.group == child
@@ -239,6 +267,7 @@ struct Guardian {
         }
         // Another process stopped the command and is responsible for sending SIGCONT. The lock stays held meanwhile.
         if signal == SIGSTOP, !isForeground { return }
+        // Without a terminal, there is no job control.
         guard terminal != nil else { return }
         hadTerminal = isForeground
         if isForeground { terminal?.takeBack(from: child) }
@@ -251,7 +280,10 @@ struct Guardian {
     private mutating func ended(_ status: Int32) {
         guard hasDescendants() else { return finish(status, left: 0) }
         if WaitStatus(status).endedBy != nil { return stopAll() }
-        guard waitsForAll else { return isResigning ? stopAll() : finish(status, left: 0) }
+        guard waitsForAll else {
+            if isResigning { stopAll() } else { finish(status, left: 0) }
+            return
+        }
         // This method runs again each time one of the remaining processes exits.
         guard !isWaitingForDescendants else { return }
         isWaitingForDescendants = true

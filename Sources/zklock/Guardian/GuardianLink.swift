@@ -19,6 +19,17 @@ final class GuardianLink: Sendable {
         var lastDeadline: Int64 = 0
     }
 
+    private enum DeadlineUpdate {
+        case changed(Int64)
+        case unchanged
+        /// The lease is no longer that of a running command.
+        case obsolete
+    }
+
+    /// The largest change of the deadline that is ignored, in nanoseconds. The clock conversion varies slightly even when
+    /// the lease has not changed.
+    private static let deadlineTolerance: Int64 = 100_000
+
     /// Forks the guardian, which starts the command later on request.
     ///
     /// A fork is almost instant, whereas executing a separate program would take longer than acquiring a free lock.
@@ -116,19 +127,22 @@ final class GuardianLink: Sendable {
         while waitpid(-1, nil, WNOHANG) > 0 {}
     }
 
-    /// Runs on the timer thread, because other work could delay it on Swift's cooperative thread pool.
+    /// Sends the lease's deadline after each `period`. This runs on the timer thread, because other work could delay it on
+    /// Swift's cooperative thread pool.
     private func scheduleDeadlineUpdate(_ lease: Lease, _ period: Duration) {
         TimerThread.shared.schedule(at: .now + period) { [self] in
-            let deadline = state.withLock { state -> Int64? in
-                guard state.lease === lease else { return nil }
+            let update = state.withLock { state -> DeadlineUpdate in
+                guard state.lease === lease else { return .obsolete }
                 let deadline = BootTime.nanoseconds(lease.validUntil)
-                // Ignore small differences. The clock conversion varies slightly even when the lease has not changed.
-                guard abs(deadline - state.lastDeadline) > 100_000 else { return 0 }
+                guard abs(deadline - state.lastDeadline) > Self.deadlineTolerance else { return .unchanged }
                 state.lastDeadline = deadline
-                return deadline
+                return .changed(deadline)
             }
-            guard let deadline else { return }
-            if deadline != 0 { send(.extend(deadline)) }
+            switch update {
+            case .changed(let deadline): send(.extend(deadline))
+            case .unchanged: break
+            case .obsolete: return
+            }
             scheduleDeadlineUpdate(lease, period)
         }
     }

@@ -15,6 +15,8 @@ struct ProcessTree {
             guard let open = line.firstIndex(of: "("), let end = line.lastIndex(of: ")"),
                 let pid = pid_t(line[..<open].trimmingSuffix(" "))
             else { return nil }
+            // The state, the parent and the group follow the name, and the number of threads is the 18th field after
+            // it.
             let fields = line[line.index(after: end)...].split(separator: " ", maxSplits: 18)
             guard fields.count >= 3, let parent = pid_t(fields[1]), let group = pid_t(fields[2]) else { return nil }
             self.pid = pid
@@ -44,12 +46,14 @@ struct ProcessTree {
         defer { closedir(directory) }
         var entries: [Entry] = []
         var buffer = [UInt8](repeating: 0, count: 1024)
-        while let entry = readdir(directory) {
-            let name = withUnsafeBytes(of: entry.pointee.d_name) {
+        while let item = readdir(directory) {
+            let name = withUnsafeBytes(of: item.pointee.d_name) {
                 String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
             }
+            // Only the directory of a process has a name that starts with a digit.
             guard let first = name.utf8.first, (UInt8(ascii: "1")...UInt8(ascii: "9")).contains(first) else { continue }
             let file = open("/proc/\(name)/stat", O_RDONLY | O_CLOEXEC)
+            // The process may have exited since it was listed.
             guard file >= 0 else { continue }
             let count = read(file, &buffer, buffer.count)
             close(file)

@@ -10,7 +10,8 @@ enum ProgramFile {
         var worst = ENOENT
         for path in paths {
             guard let code = error(executing: path) else { return .success(path) }
-            // `execvp` keeps searching, and finally reports EACCES in preference to ENOENT.
+            // `execvp` keeps searching, and finally reports EACCES in preference to ENOENT. A name with a slash is the
+            // only candidate, so any error of that one is reported.
             if code == EACCES || name.contains(slash) { worst = code }
         }
         return .failure(.init(code: worst))

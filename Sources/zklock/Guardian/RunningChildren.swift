@@ -30,7 +30,9 @@ enum RunningChildren {
                 waitForExit(of: pid, until: min(end, BootTime.now + exitTimeout))
             }
             pid = pid % pidLimit + 1
-            if pid % 1024 == 0, !exist || BootTime.now >= end { return }
+            // Check only occasionally whether to stop, because that would slow down the search.
+            guard pid % 1024 == 0 else { continue }
+            if !exist || BootTime.now >= end { return }
         } while pid != first
     }
 

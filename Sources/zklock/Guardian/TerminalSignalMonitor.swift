@@ -11,7 +11,7 @@ struct TerminalSignalMonitor {
     /// is still reported.
     private static let exitSignal: Int32 = 16  // SIGSTKFLT
     /// The `si_code` of a signal from the terminal, as opposed to one from `kill`.
-    private static let sentByKernel: Int32 = 0x80  // SI_KERNEL
+    private static let sentByTerminal: Int32 = 0x80  // SI_KERNEL
 
     let pid: pid_t
 
@@ -27,7 +27,9 @@ struct TerminalSignalMonitor {
     }
 
     private static func run(_ socket: MessageSocket, guardian: pid_t) -> Never {
-        guard ThisProcess.dieWithParent(), getppid() == guardian else { _exit(0) }
+        let diesWithParent = ThisProcess.dieWithParent()
+        // The guardian may have died before that call, in which case this process has another parent.
+        guard diesWithParent, getppid() == guardian else { _exit(0) }
         var signals = sigset_t()
         sigemptyset(&signals)
         sigaddset(&signals, exitSignal)
@@ -37,7 +39,7 @@ struct TerminalSignalMonitor {
             var information = siginfo_t()
             let number = sigwaitinfo(&signals, &information)
             if number == exitSignal { _exit(0) }
-            if number > 0, information.si_code == sentByKernel {
+            if number > 0, information.si_code == sentByTerminal {
                 socket.send(GuardianReport.terminalSignal(number).text)
             }
         }
@@ -55,7 +57,9 @@ struct TerminalSignalMonitor {
             // The monitor may have been suspended together with the command's group.
             kill(pid, SIGCONT)
             let result = waitpid(pid, &status, WUNTRACED)
-            guard result < 0 ? errno == EINTR : WaitStatus(status).suspendedBy != nil else { return }
+            let wasInterrupted = result < 0 && errno == EINTR
+            let isSuspended = result >= 0 && WaitStatus(status).suspendedBy != nil
+            guard wasInterrupted || isSuspended else { return }
         }
     }
 }
