@@ -63,6 +63,8 @@ struct CommandOptions: ParsableArguments {
     var command: [String]
 
     static let defaultKillAfter = Duration.seconds(2)
+    /// The client rejects a timeout of more than one day.
+    private static let longestConnectTimeout = Duration.seconds(86_400)
 
     mutating func validate() throws {
         func require(_ condition: Bool, _ message: String) throws {
@@ -83,7 +85,7 @@ struct CommandOptions: ParsableArguments {
     func validate(with connection: ConnectionOptions) throws {
         if let killAfter {
             // Without --session-timeout, the timeout is raised to fit --kill-after, up to the 10-minute maximum.
-            let timeout = connection.sessionTimeout ?? .seconds(600)
+            let timeout = connection.sessionTimeout ?? ConnectionOptions.sessionTimeouts.upperBound
             let longest = RunPlan.maximumKillAfter(of: timeout)
             guard killAfter <= longest else {
                 throw ValidationError(
@@ -101,10 +103,12 @@ struct CommandOptions: ParsableArguments {
 
     func plan(_ connection: ConnectionOptions) throws -> RunPlan {
         let killAfter = killAfter ?? Self.defaultKillAfter
+        // --kill-after is limited to a fifth of the session timeout, so raise the default timeout until it fits.
         let sessionTimeout = max(ConnectionOptions.defaultSessionTimeout, killAfter * 6)
         let reporter = if quiet { StatusReporter(.silent) } else { StatusReporter(verbose ? .verbose : .normal) }
         var configuration = try connection.configuration(
-            sessionTimeout: min(sessionTimeout, .seconds(600)), isVerbose: verbose, isQuiet: quiet)
+            sessionTimeout: min(sessionTimeout, ConnectionOptions.sessionTimeouts.upperBound),
+            isVerbose: verbose, isQuiet: quiet)
         // Require this much lease time at the grant. With less, the command would be stopped as soon as it started.
         let timeout = configuration.sessionTimeout
         configuration.minimumLeaseForHolder =
@@ -135,7 +139,7 @@ struct CommandOptions: ParsableArguments {
         var plan = plan
         // The run enforces `connectLimit` itself. The client's timeout is set later than that, because the client waits
         // for its threads before it reports a timeout.
-        plan.configuration.connectTimeout = min(plan.connectLimit + .seconds(10), .seconds(86_400))
+        plan.configuration.connectTimeout = min(plan.connectLimit + .seconds(10), Self.longestConnectTimeout)
         let command = RawArguments.command
         // Fail before waiting for the lock if the command cannot be run anyway.
         if let name = command.first, let fault = LaunchFailure.find(in: name) {

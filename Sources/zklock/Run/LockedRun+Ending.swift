@@ -91,13 +91,15 @@ extension LockedRun {
     private mutating func release(
         _ client: ZooKeeperClient, _ ending: RunOutcome, earlyDeadline: ContinuousClock.Instant
     ) async -> RunOutcome {
-        func endEarly() {
+        func limitWait() {
             TimerThread.shared.schedule(at: earlyDeadline) { [continuation] in continuation.yield(.releaseEnded) }
         }
-        let isHeld = lease?.isHeld == true && (stopReason == nil || earlyEnd != nil)
-        if !isHeld || interruption != nil || isInterruptedAtTerminal { endEarly() }
-        if case .interrupted = ending { endEarly() }
-        var endingOnFailure = ending
+        // Any stop other than a requested one means that the lock was lost or in doubt, even if the lease is valid.
+        let wasStoppedByFailure = stopReason != nil && earlyEnd == nil
+        let isHeld = lease?.isHeld == true && !wasStoppedByFailure
+        if !isHeld || interruption != nil || isInterruptedAtTerminal { limitWait() }
+        if case .interrupted = ending { limitWait() }
+        var endingIfNodesRemain = ending
         Task { [lease, continuation] in
             await lease?.release()
             await client.waitForContendersToLeave(atMost: Release.timeout(client))
@@ -110,14 +112,16 @@ extension LockedRun {
             case .acquired(let lease): Task { await lease.release() }
             case .signal(let number) where Self.nonFatalSignals.contains(number): _ = await signalWithoutCommand(number)
             case .signal(let number):
-                if number == SIGINT, case .exit = ending { endingOnFailure = RunOutcome(signal: number) }
-                endEarly()
+                if number == SIGINT, case .exit = ending { endingIfNodesRemain = RunOutcome(signal: number) }
+                limitWait()
             default: break
             }
         }
+        guard client.hasContenders else { return ending }
         // After a timeout, a working server may just be slower than the limit, and will still process the requests.
-        guard client.hasContenders, lease != nil || !hasTimedOut || client.state != .connected else { return ending }
+        let isServerOnlySlow = lease == nil && hasTimedOut && client.state == .connected
+        if isServerOnlySlow { return ending }
         reporter.error(Release.failure(at: plan.path, wasHeld: lease != nil, client))
-        return endingOnFailure
+        return endingIfNodesRemain
     }
 }

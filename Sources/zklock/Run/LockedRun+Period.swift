@@ -98,13 +98,16 @@ extension LockedRun {
             case .interrupted: stopReason ?? "interrupted by SIGINT"
             }
         Task { [continuation] in continuation.yield(.attemptFinished(await attempt.finish(failure: failure))) }
-        if failure != nil { limitWaitForRecord() }
+        let recordsSuccess = failure == nil
+        // The record of a failure is not worth a long wait, because a missing record counts as a failure too.
+        if !recordsSuccess { limitWaitForRecord() }
         var isInterrupted = false
         for await event in events {
             switch event {
             case .signal(let number) where Self.nonFatalSignals.contains(number): _ = await signalWithoutCommand(number)
             case .signal(let number):
-                // Exiting immediately would make the next invocation repeat work that has just been completed.
+                // Keep waiting briefly. Exiting immediately would make the next invocation repeat work that has just
+                // been completed.
                 isInterrupted = isInterrupted || number == SIGINT
                 interruption = interruption ?? number
                 limitWaitForRecord()
@@ -115,7 +118,7 @@ extension LockedRun {
                             Remedy.message(for: error)
                         }
                     hasTimedOut = error.isTimeout
-                    if failure == nil {
+                    if recordsSuccess {
                         reportMissingCompletion(reason)
                         ending = Self.outcome(of: error, attempt.lease)
                     } else {

@@ -57,7 +57,7 @@ extension LockedRun {
 
     /// Stops the command as if the lock had been lost. The lock stays held until the command's processes have exited.
     mutating func stopCommand(because reason: String) {
-        guard pendingOutcome == nil, loss == nil, earlyEnd == nil else { return }
+        guard !isHoldingAfterExit, loss == nil, earlyEnd == nil else { return }
         earlyEnd = reason
         guardian.send(.stop)
         scheduleFallbackKill(isLeaseExpired: false)
@@ -102,20 +102,13 @@ extension LockedRun {
         return nil
     }
 
+    /// - Parameter report: The report, or `nil` if the guardian has exited.
+    /// - Returns: The outcome if the run has finished, or `nil` to continue.
     mutating func handleGuardianReport(_ report: GuardianReport?) async -> RunOutcome? {
         switch report {
         case .started(let pid):
             reporter.detail("command started as process \(pid)")
-            if let attempt {
-                Task { [continuation] in
-                    if let reason = await attempt.waitForStop() { continuation.yield(.mustEndEarly(reason: reason)) }
-                }
-            }
-            guard let maxHold = plan.maxHold else { break }
-            let reason = "still running after \(maxHold.brief), the limit set by --max-hold"
-            TimerThread.shared.schedule(at: .now + maxHold) { [continuation] in
-                continuation.yield(.mustEndEarly(reason: reason))
-            }
+            watchForEarlyEnd()
         case .notStarted:
             stopReason = lossText
             reporter.error("\(plan.path): \(lossText); the command was not started\(periodAdvice)")
@@ -137,20 +130,7 @@ extension LockedRun {
         case .backgroundWorkInterrupted(let signal): backgroundInterruption = signal
         case .killing: reporter.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):
-            if left > 0 { reporter.error(Self.text(forSurvivors: left)) }
-            let status = WaitStatus(status)
-            commandStatus = status
-            reporter.detail("the command exited with status \(status.exitCode)")
-            // A SIGINT sent by zklock did not come from the terminal, so it must not interrupt the rest of the job.
-            let isOwnSignal = interruption == SIGINT || (isStopping && plan.stopSignal.number == SIGINT)
-            let ending = RunOutcome(status, hadTerminal: hadTerminal && (isInterruptedAtTerminal || !isOwnSignal))
-            let isInterrupted =
-                interruption != nil || isInterruptedAtTerminal || ending == .interrupted(signalsJob: true)
-            // After stepping down on request, rejoin the election just as after a loss.
-            guard plan.isElection, isStopping, !isInterrupted, left == 0 else {
-                return stopped || usedFallbackKill ? RunOutcome(.lost) : holdAfterExit(ending)
-            }
-            rejoinElection()
+            return handleCommandExit(WaitStatus(status), wasStopped: stopped, survivors: left, hadTerminal: hadTerminal)
         case nil:
             // The guardian died unexpectedly. In a normal shutdown it reports the command's exit first.
             let consequence = await killCommandWithoutGuardian()
@@ -159,6 +139,45 @@ extension LockedRun {
             return RunOutcome(loss == nil ? .failed : .lost)
         }
         return nil
+    }
+
+    /// Arranges for the command to be stopped if an operator stops its attempt, or when `--max-hold` has elapsed.
+    private func watchForEarlyEnd() {
+        if let attempt {
+            Task { [continuation] in
+                if let reason = await attempt.waitForStop() { continuation.yield(.mustEndEarly(reason: reason)) }
+            }
+        }
+        guard let maxHold = plan.maxHold else { return }
+        let reason = "still running after \(maxHold.brief), the limit set by --max-hold"
+        TimerThread.shared.schedule(at: .now + maxHold) { [continuation] in
+            continuation.yield(.mustEndEarly(reason: reason))
+        }
+    }
+
+    /// - Parameters:
+    ///   - wasStopped: Whether the guardian stopped the command, because the lock was lost or the run had to end early.
+    ///   - survivors: The number of processes that could not be killed.
+    ///   - hadTerminal: Whether the command was the only recipient of keyboard signals.
+    /// - Returns: The outcome, or `nil` if zklock rejoins the election or keeps holding the lock for `--hold-for`.
+    private mutating func handleCommandExit(
+        _ status: WaitStatus, wasStopped: Bool, survivors: Int, hadTerminal: Bool
+    ) -> RunOutcome? {
+        if survivors > 0 { reporter.error(Self.text(forSurvivors: survivors)) }
+        commandStatus = status
+        reporter.detail("the command exited with status \(status.exitCode)")
+        // A SIGINT sent by zklock did not come from the terminal, so it must not interrupt the rest of the job.
+        let isOwnSignal = interruption == SIGINT || (isStopping && plan.stopSignal.number == SIGINT)
+        let mayBeFromTerminal = isInterruptedAtTerminal || !isOwnSignal
+        let ending = RunOutcome(status, hadTerminal: hadTerminal && mayBeFromTerminal)
+        let isInterrupted = interruption != nil || isInterruptedAtTerminal || ending == .interrupted(signalsJob: true)
+        // After stepping down on request, rejoin the election just as after a loss.
+        if plan.isElection, isStopping, !isInterrupted, survivors == 0 {
+            rejoinElection()
+            return nil
+        }
+        if wasStopped || usedFallbackKill { return RunOutcome(.lost) }
+        return holdAfterExit(ending)
     }
 
     private var lossText: String { explaining("lost the lock (\(loss.map { "\($0)" } ?? "the lease expired"))") }
@@ -177,6 +196,8 @@ extension LockedRun {
     private mutating func scheduleFallbackKill(isLeaseExpired: Bool) {
         let timeout = client?.sessionTimeout ?? plan.configuration.sessionTimeout
         let margin = RunPlan.margin(of: timeout)
+        // By the time an expiry is reported, the guardian's own kill is already due. In any other case, the command
+        // first gets its time to exit.
         let due = ContinuousClock.now + (isLeaseExpired ? margin / 2 : plan.killAfter + margin)
         fallbackKillTimers += [
             TimerThread.leaseDeadlines.schedule(at: due) { [guardian, continuation] in
@@ -195,13 +216,14 @@ extension LockedRun {
     ///
     /// - Returns: The end of a sentence that says what has happened to the command.
     private func killCommandWithoutGuardian() async -> String {
-        guard lease != nil, !isBeginningAttempt else { return "so the command was not started" }
+        guard hasRequestedStart else { return "so the command was not started" }
         let end = BootTime.now + Descendants.killTimeout
         while true {
             Descendants.kill(startedSince: guardian.pid, until: end)
             let left = Descendants.count
             if left == 0 { return "so the command was killed too" }
             if BootTime.now >= end { return "and zklock \(Self.text(forSurvivors: left))" }
+            // Give the killed processes a moment to exit.
             try? await Task.sleep(for: .milliseconds(5))
         }
     }

@@ -38,10 +38,12 @@ extension LockedRun {
             resume()
             return nil
         }
-        if pendingOutcome != nil, let ending = handleSignalAfterExit(number) { return ending }
-        guard lease != nil, pendingOutcome == nil, !isBeginningAttempt else {
-            return await signalWithoutCommand(number)
+        if isHoldingAfterExit {
+            let ending = handleSignalAfterExit(number)
+            if let ending { return ending }
         }
+        let hasCommand = hasRequestedStart && !isHoldingAfterExit
+        guard hasCommand else { return await signalWithoutCommand(number) }
         // Record the signal even if the lock is still held. The lock may be lost while the command shuts down, and the
         // sender does not want zklock to start another term.
         if requestsTermination(number) { interruption = number }
@@ -61,6 +63,9 @@ extension LockedRun {
     /// Whether the command has to stop, even if the guardian has not reported that yet.
     private var mustStop: Bool { isStopping || loss != nil }
 
+    /// Handles a signal while there is no command to forward it to.
+    ///
+    /// - Returns: The outcome if zklock should exit now, or `nil` if it has to keep running.
     mutating func signalWithoutCommand(_ number: Int32) async -> RunOutcome? {
         switch number {
         case SIGTSTP:
@@ -69,6 +74,7 @@ extension LockedRun {
             // Suspend only this process. The terminal has already signalled the rest of the job.
             SignalPipe.restoreDefault(number)
             kill(getpid(), number)
+        // Catch SIGTSTP again, because the suspension has restored its default action.
         case SIGCONT: SignalPipe.install(SIGTSTP)
         case _ where Self.nonFatalSignals.contains(number): break
         default:

@@ -48,8 +48,9 @@ extension LockedRun {
                 }
                 for path in plan.paths { await plan.warnIfOpen(path, client) }
                 var plan = plan
-                let tries = try await NestedLock.check(plan, client) ? Self.nestedAttempts : 0
-                if tries > 0 { plan.timeout = .zero }
+                // If waiting could deadlock with an enclosing run, try the lock several times instead.
+                let onlyTries = try await NestedLock.check(plan, client)
+                if onlyTries { plan.timeout = .zero }
                 let monitor = Self.monitorNesting(plan, client, continuation)
                 defer { monitor?.cancel() }
                 for attempt in 1... {
@@ -59,8 +60,8 @@ extension LockedRun {
                         }
                         continuation.yield(.acquired(lease))
                         return
-                    } catch LockError.timedOut where tries > 0 {
-                        guard attempt < tries else { throw NestedLock.deadlockError(at: plan.path) }
+                    } catch LockError.timedOut where onlyTries {
+                        guard attempt < Self.nestedAttempts else { throw NestedLock.deadlockError(at: plan.path) }
                         try await Task.sleep(for: Self.retryDelay)
                     }
                 }
@@ -76,6 +77,7 @@ extension LockedRun {
         _ plan: RunPlan, _ client: ZooKeeperClient, _ feed: AsyncStream<Event>.Continuation
     ) -> Task<Void, Never>? {
         guard case .permits = plan.mode, plan.timeout != .zero else { return nil }
+        // Shorten the grace period for a short timeout, so that the timeout's message can name the cause.
         let grace = min(NestedLock.grace, plan.timeout.map { $0 / 4 } ?? NestedLock.grace)
         return Task {
             let isBlocked = await NestedLock.detectSelfDeadlock(at: plan.path, client, grace: grace) { _ in .permits(1)
@@ -110,6 +112,7 @@ extension LockedRun {
         let previousPath = awaitedPath
         ownNode = blocked.node
         ahead = blocked.ahead
+        // `awaitedPath` follows `ownNode`. If it has changed, the observer and its snapshot are of the wrong queue.
         if awaitedPath != previousPath {
             queueObserver?.cancel()
             queueObserver = nil
@@ -176,8 +179,10 @@ extension LockedRun {
         if let interruption { return RunOutcome(signal: interruption) }
         guard case LockError.timedOut(let path, let ahead, let holder) = error else {
             reporter.error(Remedy.message(for: error))
+            // A timeout can also be reported as its cause, such as a lost connection.
             guard (error as? LockError)?.isTimeout == true else { return RunOutcome(.failed) }
             hasTimedOut = true
+            // It does not show that another client holds the lock, so it must not count as success.
             return plan.conflictExitCode == 0 ? RunOutcome(.failed) : .exit(plan.conflictExitCode)
         }
         hasTimedOut = true
@@ -195,14 +200,15 @@ extension LockedRun {
         // A `--try` run reaches this point only after a response from the servers, so its timeout always means a
         // conflict.
         let isConflict = plan.timeout == .zero || (hasWaited && client?.state == .connected)
-        if plan.conflictExitCode == 0, !isConflict {
+        let conflictIsSuccess = plan.conflictExitCode == 0
+        if conflictIsSuccess, !isConflict {
             reporter.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
             return RunOutcome(.failed)
         }
         let error = LockError.timedOut(path, ahead: ahead ?? self.ahead, holder: holder)
         let text = "\(error)" + (isBlockedByEnclosingRun ? "; \(NestedLock.noPermitMessage)" : "")
-        if plan.conflictExitCode == 0 { reporter.detail(text) } else { reporter.error(text) }
-        if plan.conflictExitCode == 0, let firing = plan.firing, let ledger = try? client.map(plan.ledger) {
+        if conflictIsSuccess { reporter.detail(text) } else { reporter.error(text) }
+        if conflictIsSuccess, let firing = plan.firing, let ledger = try? client.map(plan.ledger) {
             let owner = holder?.owner.map { " by \($0)" } ?? ""
             checkConflict(firing, ledger, description: "the lock \(path) was held\(owner)")
             return nil

@@ -101,6 +101,11 @@ struct LockedRun {
     /// The signal with which zklock ended the processes that `--wait-for-all` waited for, after the command had exited.
     var backgroundInterruption: Int32?
 
+    /// Whether the command has exited, and the lock is held only for `--hold-for`.
+    var isHoldingAfterExit: Bool { pendingOutcome != nil }
+    /// Whether the run has got far enough to ask the guardian to start the command.
+    var hasRequestedStart: Bool { lease != nil && !isBeginningAttempt }
+
     /// Forks the guardian. Call this before any other thread is created.
     ///
     /// - Throws: ``ZklockError`` if the process or file descriptor limit has been reached.
@@ -142,6 +147,7 @@ struct LockedRun {
             showWaiting()
         case .position(let position): handlePosition(position)
         case .queue(let queue):
+            // With several locks, the snapshot may be of one that the run no longer waits for.
             guard queue.path == awaitedPath else { break }
             self.queue = queue
             showWaiting()
@@ -150,6 +156,7 @@ struct LockedRun {
             showWaiting()
             announce()
             scheduleTick()
+        // The run has already stopped waiting, so a late result of the wait must not change its outcome.
         case .acquired(let lease) where isCheckingConflict: Task { await lease.release() }
         case .failed where isCheckingConflict, .waitTimedOut where isCheckingConflict: break
         case .acquired(let lease): return await handleGrant(lease)
@@ -158,10 +165,14 @@ struct LockedRun {
         case .waitTimedOut: return handleWaitTimeout()
         case .blockedByEnclosingRun: return handleSelfDeadlock()
         case .signal(let number): return await handleSignal(number)
-        case .guardian(let report): return pendingOutcome == nil ? await handleGuardianReport(report) : nil
+        // The guardian was asked to exit when `--hold-for` took over, so its exit is not a failure.
+        case .guardian where isHoldingAfterExit: break
+        case .guardian(let report): return await handleGuardianReport(report)
+        // An election can still receive events of an earlier term's lease.
         case .lease(let event, let lease): if lease === self.lease { return handleLeaseEvent(event) }
         case .suspensionDelayElapsed: if isSuspended { resume() }
         case .fallbackKill:
+            // The event is out of date if an election has started to wait for its next term.
             if loss != nil || earlyEnd != nil {
                 usedFallbackKill = true
                 isStopping = true

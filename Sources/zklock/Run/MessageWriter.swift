@@ -51,18 +51,19 @@ final class MessageWriter: Sendable {
     }
 
     private func add(_ item: Item) {
-        let isFirst = state.withLock { state in
+        let mustStartThread = state.withLock { state in
             if case .line(let line) = item {
                 // A new status line replaces one that has not been shown yet.
                 if case .line? = state.pending.last { state.pending.removeLast() }
-                if line.isEmpty, !state.hasLine, state.pending.isEmpty, !state.isWriting { return false }
+                let hasNothingToClear = !state.hasLine && state.pending.isEmpty && !state.isWriting
+                if line.isEmpty, hasNothingToClear { return false }
             }
             state.pending.append(item)
             if state.pending.count > Self.limit { state.pending.removeFirst() }
             defer { state.isWriting = true }
             return !state.isWriting
         }
-        if isFirst { DetachedThread.start("zk-messages") { [self] in writeAll() } }
+        if mustStartThread { DetachedThread.start("zk-messages") { [self] in writeAll() } }
     }
 
     private func writeAll() {

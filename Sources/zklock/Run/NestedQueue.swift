@@ -34,12 +34,15 @@ struct NestedQueue {
             }
         }
         for entry in snapshot.entries {
+            // A hidden entry has no session either, but only because the server does not show it.
+            let isPersistent = entry.session == 0 && !entry.isHidden
             if enclosing.contains(entry.node.name) {
                 held.append(entry.claim)
-            } else if entry.session == 0, !entry.isHidden, held.isEmpty {
+            } else if isPersistent, held.isEmpty {
                 // While the permit count is being reduced, persistent znodes at the head of the queue reserve permits.
                 reserved += Self.permits(of: entry.claim)
             } else if entry.session == session {
+                // This is the contender's own entry, and those behind it cannot block it.
                 break
             } else if conflicts(entry.claim) {
                 return true

@@ -263,8 +263,9 @@ struct RunCommand: ParsableCommand {
         var plan = try options.plan(connection)
         plan.timeout = onlyIfAvailable ? .zero : timeout
         plan.mode = shared ? .shared : permits.map { .permits($0, replacing: replacing) } ?? .exclusive
-        // An operator who repeats a cron line by hand must learn that the command has not run.
-        if period == nil || conflictExitCode != 0 { plan.conflictExitCode = conflictExitCode }
+        // An operator who repeats a cron line by hand with --period must learn that the command has not run.
+        let wouldHideConflict = period != nil && conflictExitCode == 0
+        if !wouldHideConflict { plan.conflictExitCode = conflictExitCode }
         plan.holdFor = holdFor
         plan.maxHold = maxHold
         plan.firing = schedule?.firing(

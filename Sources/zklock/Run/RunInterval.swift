@@ -11,7 +11,8 @@ enum RunInterval: Hashable, Sendable {
     case cron(CronExpression)
 
     init(argument text: String) throws {
-        if text.contains(where: "@*=".contains) || text.split(whereSeparator: \.isWhitespace).count > 2 {
+        let looksLikeCron = text.contains(where: "@*=".contains) || text.split(whereSeparator: \.isWhitespace).count > 2
+        if looksLikeCron {
             do {
                 let expression = try CronExpression(text)
                 _ = try expression.zone.map(SystemTimeZone.validated)
@@ -25,6 +26,7 @@ enum RunInterval: Hashable, Sendable {
         do {
             self = try CalendarUnit(rawValue: text).map(Self.calendar) ?? .fixed(Duration(argument: text))
         } catch {
+            // The error explains durations, which does not help if the text is a word.
             guard text.first?.isLetter == true else { throw error }
             throw ValidationError("use day, week, month, a duration such as 1h, or a cron expression in quotes")
         }
@@ -39,8 +41,9 @@ enum CalendarUnit: String, Sendable {
     func interval(containing time: Int) -> Range<Int> {
         // Search instead of calling `mktime`, because a change of the clocks can skip or repeat midnight.
         func start(ofPeriod number: Int) -> Int {
-            var before = time - 33 * 86_400
-            var after = time + 33 * 86_400
+            let longerThanAnyPeriod = 33 * 86_400
+            var before = time - longerThanAnyPeriod
+            var after = time + longerThanAnyPeriod
             while after - before > 1 {
                 let middle = before + (after - before) / 2
                 if self.number(at: middle) < number { before = middle } else { after = middle }
@@ -48,6 +51,7 @@ enum CalendarUnit: String, Sendable {
             return after
         }
         let current = number(at: time)
+        // If the clocks go back across midnight, a period starts twice, so make sure that the result contains `time`.
         return min(time, start(ofPeriod: current))..<max(time + 1, start(ofPeriod: current + 1))
     }
 

@@ -33,10 +33,12 @@ enum RunOutcome: Hashable, Sendable {
     func terminate() -> Never {
         switch self {
         case .exit(let status): Glibc.exit(status)
-        case .interrupted(let tellingJob):
+        case .interrupted(let signalsJob):
             SignalPipe.restoreDefault(SIGINT)
             SignalMask.none.apply()
-            kill(tellingJob ? 0 : getpid(), SIGINT)
+            let ownProcessGroup: pid_t = 0
+            kill(signalsJob ? ownProcessGroup : getpid(), SIGINT)
+            // If the signal has not terminated the process, exit with the status that a shell would report for it.
             Glibc.exit(128 + SIGINT)
         }
     }

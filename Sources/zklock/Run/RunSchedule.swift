@@ -32,9 +32,9 @@ struct RunSchedule {
     func firing(at time: Int64, requester: String?) -> Firing {
         var firing = Firing(period(containing: time))
         let times = firing.period.times
-        firing.surroundings =
-            period(containing: times.lowerBound - 1000).times
-            .lowerBound..<period(containing: times.upperBound).times.upperBound
+        let previous = period(containing: times.lowerBound - 1000)
+        let next = period(containing: times.upperBound)
+        firing.surroundings = previous.times.lowerBound..<next.times.upperBound
         firing.time = requester == nil ? time : nil
         firing.requester = requester
         // Some versions of cron fire in this zone, and others only pass the variable on.
@@ -52,16 +52,19 @@ struct RunSchedule {
     /// - Throws: `ValidationError` if several periods start on that date.
     func start(ofPeriodOn date: Int64) throws -> Int64 {
         let zone = if case .fixed = interval { "UTC" } else { zone }
-        let noon = date + 43_200_000
+        // Find the local day through its noon, because a change of the clocks can skip or repeat midnight.
+        let noon = date + 12 * 3_600_000
         let localNoon = noon - Int64(SystemTimeZone.use(zone) { SystemTimeZone.secondsFromUTC(at: noon) }) * 1000
         let day = RunSchedule(interval: .calendar(.day), zone: zone).period(containing: localNoon).times
-        let last = period(containing: day.upperBound - 1000).times.lowerBound
-        guard last <= day.lowerBound || period(containing: last - 1000).times.lowerBound < day.lowerBound else {
+        let lastStart = period(containing: day.upperBound - 1000).times.lowerBound
+        let hasSeveralStarts =
+            lastStart > day.lowerBound && period(containing: lastStart - 1000).times.lowerBound >= day.lowerBound
+        guard !hasSeveralStarts else {
             throw ValidationError(
-                "--period: several periods start on \(date.timestamp.prefix(10)), so specify a time, such as \(last.timestamp)"
+                "--period: several periods start on \(date.timestamp.prefix(10)), so specify a time, such as \(lastStart.timestamp)"
             )
         }
-        return last
+        return lastStart
     }
 
     /// A warning if the periods depend on this machine's time zone, and that zone is not installed.
@@ -78,6 +81,7 @@ extension RunSchedule {
     init?(summary: String) {
         let parts = summary.split(separator: " in ", maxSplits: 1)
         let words = parts.first?.split { $0 == " " || $0 == ":" } ?? []
+        // Convert `every 1h`, `daily at 02:30` or `cron "30 2 * * *"` to an argument of `--once-per`.
         let text: String? =
             if words.count == 2, words[0] == "every" {
                 String(words[1])
