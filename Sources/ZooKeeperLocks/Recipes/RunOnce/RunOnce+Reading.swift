@@ -6,7 +6,7 @@ extension RunOnce {
 
     /// Makes a call's first check.
     func checkResult(_ plan: CallPlan) async throws -> (RunOnceEvaluator, RunOnceEvaluator.Decision) {
-        try await CallPlan.endingAtShutdown(of: client, on: path, endsBehindBacklog: true) {
+        try await CallPlan.endingAtShutdown(of: client, on: path, mode: .whenSilentOrBehindBacklog) {
             () async throws(LockError) in
             let snapshot = try await plan.retry(with: client, on: path, lock: lock.path, readResultForWriting)
             let evaluator = RunOnceEvaluator(

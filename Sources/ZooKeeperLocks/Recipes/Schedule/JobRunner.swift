@@ -129,7 +129,7 @@ struct JobRunner {
         -> R
     {
         try await CallPlan.endingAtShutdown(
-            of: job.client, on: job.path, immediately: true, exemption: ShutdownExemption.none
+            of: job.client, on: job.path, mode: .immediately, exemption: ShutdownExemption.none
         ) {
             [job] () async throws(LockError) in
             try await CallPlan.unlimited.retry(with: job.client, on: job.path, request)

@@ -3,12 +3,24 @@ import _ZooKeeperMutex
 
 /// The steps of a call outside a queue. Each recipe handles its own conflicts and unknown outcomes.
 extension CallPlan {
+    /// When a graceful shutdown ends a call whose requests have not finished.
+    enum ShutdownMode: Sendable {
+        /// The call ends even if the servers respond.
+        case immediately
+        /// The requests may finish for as long as the servers respond.
+        case whenSilent
+        /// Like `whenSilent`, but the requests get only one request timeout in a backlog. Use this for a call that has
+        /// nothing to clean up, and whose requests would otherwise keep their place indefinitely.
+        case whenSilentOrBehindBacklog
+    }
+
     /// Repeats `request` until the servers respond, the deadline passes, `lease` ends, or a shutdown finds them silent.
     func perform<Value: Sendable>(
         with client: ZooKeeperClient, on path: NodePath, holding lease: Lease? = nil,
         _ request: @escaping @Sendable () async throws(ZooKeeperError) -> Value
     ) async throws(LockError) -> Value {
-        try await Self.endingAtShutdown(of: client, on: path, endsBehindBacklog: true) { () async throws(LockError) in
+        try await Self.endingAtShutdown(of: client, on: path, mode: .whenSilentOrBehindBacklog) {
+            () async throws(LockError) in
             try await retry(with: client, on: path, holding: lease, request)
         }
     }
@@ -62,17 +74,12 @@ extension CallPlan {
         }
     }
 
-    /// Runs `requests`. A graceful shutdown lets them finish while the servers respond, and otherwise ends the call like a
-    /// wait in a queue.
+    /// Runs `requests`. At the time that `mode` specifies, a graceful shutdown ends the call like a wait in a queue.
     ///
-    /// - Parameters:
-    ///   - immediately: Whether a shutdown ends the call even if the servers respond.
-    ///   - endsBehindBacklog: Whether a shutdown gives the requests only one request timeout in a backlog. Set this for a
-    ///     call that has nothing to clean up, and whose requests would otherwise keep their place indefinitely.
-    ///   - exemption: Replaces the exemption of the calling task.
+    /// - Parameter exemption: Replaces the exemption of the calling task.
     static func endingAtShutdown<Value: Sendable>(
-        of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", immediately: Bool = false,
-        endsBehindBacklog: Bool = false, exemption: ShutdownExemption? = nil,
+        of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", mode: ShutdownMode = .whenSilent,
+        exemption: ShutdownExemption? = nil,
         _ requests: @escaping @Sendable () async throws(LockError) -> Value
     ) async throws(LockError) -> Value {
         let exemption = exemption ?? ShutdownExemption(for: [path], on: client)
@@ -95,12 +102,15 @@ extension CallPlan {
             group.addTask {
                 // No event reports a silence. A wait in a queue gives the servers the same time.
                 let backlogLimit = ContinuousClock.now + client.configuration.requestTimeout
-                var pause = immediately ? Duration.zero : .milliseconds(100)
+                var pause = mode == .immediately ? Duration.zero : .milliseconds(100)
                 while (try? await Task.sleep(for: exchange(&pause, with: .milliseconds(100)))) != nil {
                     let isSilent = client.state != .connected || client.silence >= Contender.cleanupTimeout
                     let isOverdue =
-                        endsBehindBacklog && .now >= backlogLimit && client.currentSession?.hasRequestBacklog == true
-                    if exemption.endsWait(on: client), immediately || isSilent || isOverdue { hasEnded.resolve(()) }
+                        mode == .whenSilentOrBehindBacklog && .now >= backlogLimit
+                        && client.currentSession?.hasRequestBacklog == true
+                    if exemption.endsWait(on: client), mode == .immediately || isSilent || isOverdue {
+                        hasEnded.resolve(())
+                    }
                     if let session = client.currentSession { await client.sleep(until: Promise(), in: session) }
                 }
             }

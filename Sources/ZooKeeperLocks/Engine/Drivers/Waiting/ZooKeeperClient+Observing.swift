@@ -13,8 +13,8 @@ extension ZooKeeperClient {
         let exemption = ShutdownExemption(for: [path], on: self)
         if !isFirst, exemption.endsWait(on: self) { return nil }
 
-        let step = try? await CallPlan.endingAtShutdown(of: self, on: path, immediately: !isFirst, exemption: exemption)
-        {
+        let mode: CallPlan.ShutdownMode = isFirst ? .whenSilent : .immediately
+        let step = try? await CallPlan.endingAtShutdown(of: self, on: path, mode: mode, exemption: exemption) {
             [cursor] () async throws(LockError) -> (State, Result<Element?, Failure>) in
             var advanced = cursor
             let result = await Result { () async throws(Failure) in try await next(&advanced) }
