@@ -25,7 +25,8 @@ extension CallPlan {
         }
     }
 
-    /// Does the same, but a shutdown does not interrupt a request in flight.
+    /// Repeats `request` until the servers respond, the deadline passes or `lease` ends. Without a lease, the shutdown of
+    /// the task's service also ends the repetitions, but it does not interrupt a request in flight.
     ///
     /// - Parameter lock: The path of the lock that the caller is waiting for, or `nil` to use `path`.
     func retry<Value>(
@@ -33,7 +34,7 @@ extension CallPlan {
         _ request: () async throws(ZooKeeperError) -> Value
     ) async throws(LockError) -> Value {
         let limit = waits ? deadline?.instant : client.behavior.responseDeadline
-        // Servers that reject every request still count as responding.
+        // Servers that reject every request still count as responding, so a shutdown cannot wait for their silence.
         var mustStop: Bool {
             lease == nil && ServiceShutdown.hasBegun && !ShutdownExemption(for: [lock ?? path], on: nil).fromService
         }
@@ -69,10 +70,14 @@ extension CallPlan {
             } catch {
                 guard error.isRetriable, !hasExpired, condition(error) else { throw error }
                 await error.pauseIfBusy()
+                // The condition can have changed during the pause.
                 guard condition(error) else { throw error }
             }
         }
     }
+
+    /// How often a call checks during a shutdown whether it must end, because no event reports a silence.
+    private static let shutdownCheckInterval = Duration.milliseconds(100)
 
     /// Runs `requests`. At the time that `mode` specifies, a graceful shutdown ends the call like a wait in a queue.
     ///
@@ -84,6 +89,8 @@ extension CallPlan {
     ) async throws(LockError) -> Value {
         let exemption = exemption ?? ShutdownExemption(for: [path], on: client)
         if exemption.fromService, exemption.fromClient { return try await requests() }
+        // The requests resolve both promises. A shutdown or the end of the session resolves only `wakeUp`, which starts
+        // the checks that can resolve `hasEnded`.
         let wakeUp = Promise<Void>()
         let hasEnded = Promise<Void>()
         // A task retains its own result for a moment, which would delay the release of a batch that the caller drops.
@@ -100,10 +107,11 @@ extension CallPlan {
             if let session = client.currentSession { await client.sleep(until: wakeUp, in: session) }
             guard hasEnded.current == nil else { return }
             group.addTask {
-                // No event reports a silence. A wait in a queue gives the servers the same time.
                 let backlogLimit = ContinuousClock.now + client.configuration.requestTimeout
-                var pause = mode == .immediately ? Duration.zero : .milliseconds(100)
-                while (try? await Task.sleep(for: exchange(&pause, with: .milliseconds(100)))) != nil {
+                var pause = mode == .immediately ? Duration.zero : shutdownCheckInterval
+                while (try? await Task.sleep(for: pause)) != nil {
+                    pause = shutdownCheckInterval
+                    // A wait in a queue gives the servers the same time.
                     let isSilent = client.state != .connected || client.silence >= Contender.cleanupTimeout
                     let isOverdue =
                         mode == .whenSilentOrBehindBacklog && .now >= backlogLimit
@@ -111,6 +119,7 @@ extension CallPlan {
                     if exemption.endsWait(on: client), mode == .immediately || isSilent || isOverdue {
                         hasEnded.resolve(())
                     }
+                    // Pause the checks for as long as the session lasts and no shutdown has begun.
                     if let session = client.currentSession { await client.sleep(until: Promise(), in: session) }
                 }
             }
@@ -121,6 +130,7 @@ extension CallPlan {
         guard case .failure(let error) = result, error.category == .cancelled, !Task.isCancelled else {
             return try result.get()
         }
+        // The caller was not cancelled, so it was the shutdown that cancelled the requests.
         var failure = RequestFailure.shuttingDown
         if case .session(let cause) = error { failure.outcomeIsUnknown = cause.outcomeIsUnknown }
         throw .session(failure.error(operation: operation, path: path))

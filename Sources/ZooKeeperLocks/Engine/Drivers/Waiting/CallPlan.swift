@@ -80,10 +80,13 @@ struct CallPlan: Sendable {
     }
 
     /// Counts a call with several steps as waiting, until it leaves the returned place.
+    ///
+    /// - Returns: `nil` if the call already has a place, or needs none.
     mutating func takePlace(
         at path: NodePath, on client: ZooKeeperClient, metrics: LockMetrics?, operation: String = "acquire"
     ) throws(LockError) -> WaitingPlace? {
-        guard !exchange(&hasPlace, with: true) else { return nil }
+        guard !hasPlace else { return nil }
+        hasPlace = true
         do {
             return try .take(
                 at: path, depth: Nesting(of: client).depth, hasTimeout: timeout != nil, operation: operation, on: client

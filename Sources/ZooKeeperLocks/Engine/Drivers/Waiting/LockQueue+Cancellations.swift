@@ -23,9 +23,8 @@ extension LockQueue {
             guard history.hasPredicted, timeout != .zero else { return nil }
             let locks = queues?.paths.map(\.hashValue) ?? [pathHash]
             let now = Uptime.now
-            return locks.compactMap { history.firstTimeout(for: $0, timeout: timeout, at: now) }.max().map {
-                ($0, now + $0)
-            }
+            let longest = locks.compactMap { history.firstTimeout(for: $0, timeout: timeout, at: now) }.max()
+            return longest.map { (length: $0, end: now + $0) }
         }
     }
 

@@ -33,6 +33,7 @@ extension LockTicket {
             )
             .error(of: client)
         case .unavailable, .released:
+            // A call that found the lock unavailable had at least one contender ahead, even if it did not count them.
             return .timedOut(path, ahead: ahead ?? 1, holder: nil)
         }
     }

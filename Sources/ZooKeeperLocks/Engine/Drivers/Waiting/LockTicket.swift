@@ -129,9 +129,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
         let start = state.withLock { state -> AdmissionDriver.Start? in
             guard !state.isEnded else { return nil }
             demand.caller.depth = state.depth
-            if exchange(&state.mayMakeTwoAttempts, with: false),
-                let first = lockQueue.firstAttempt(in: queues, timeout: plan.timeout, services)
-            {
+            let mayMakeTwoAttempts = exchange(&state.mayMakeTwoAttempts, with: false)
+            if mayMakeTwoAttempts, let first = lockQueue.firstAttempt(in: queues, timeout: plan.timeout, services) {
+                // The call is admitted like one with the shorter timeout of its first attempt; see `CancellationHistory`.
                 hasFirstAttempt.store(true, ordering: .releasing)
                 state.deadline.firstAttempt = first
                 demand.timeout = first
@@ -144,6 +144,10 @@ final class LockTicket: CallWait, AdmissionWaiter {
         if let start { services.admission.start(start, for: self, in: session) }
     }
 
+    /// An entry takes one share of the ``EntryWindow`` for each znode, and another for this many bytes of paths and data.
+    private static let bytesPerWindowShare = 512
+
+    /// Describes the call and the room that it needs to the session's ``AdmissionQueue``.
     private func demand(in session: Session) -> AdmissionDemand {
         // Readers are granted the lock together, so limiting them would leave most behind the next writer.
         var demand = AdmissionDemand(
@@ -154,14 +158,14 @@ final class LockTicket: CallWait, AdmissionWaiter {
             sharesResult: lockQueue.configuration.sharesResult,
             bytes: 0, timeout: plan.limit, caller: plan.caller)
         let count = queues?.paths.count ?? 1
-        let nameLength = ContenderName.maximumLength(for: lockQueue.policy.claim)
+        let slashAndNameLength = 1 + ContenderName.maximumLength(for: lockQueue.policy.claim)
         for queue in 0..<count {
             demand.locks.add(queues?.paths[queue].hashValue ?? lockQueue.pathHash)
-            demand.bytes += session.ephemeralSize(of: queues?.paths[queue] ?? lockQueue.path) + 1 + nameLength
+            demand.bytes += session.ephemeralSize(of: queues?.paths[queue] ?? lockQueue.path) + slashAndNameLength
         }
         let recordSize =
             (lockQueue.configuration.payload?.count ?? 0) + (lockQueue.configuration.label?.utf8.count ?? 0)
-        demand.weight = count + (demand.bytes + count * recordSize) / 512
+        demand.weight = count + (demand.bytes + count * recordSize) / Self.bytesPerWindowShare
         return demand
     }
 
@@ -175,7 +179,10 @@ final class LockTicket: CallWait, AdmissionWaiter {
             }
             contender?.driver.enterQueueUnlessBusy(in: session)
         case .rejected(let failure):
-            if failure.wasNeverSent || state.withLock({ exchange(&$0.hasAudited, with: true) }) { return fail(failure) }
+            let canNeverFit = failure.wasNeverSent
+            if canNeverFit { return fail(failure) }
+            let hasAudited = state.withLock { exchange(&$0.hasAudited, with: true) }
+            if hasAudited { return fail(failure) }
             // The session may be counting znodes that other clients have deleted.
             session.auditIfDue { self.requestAdmission() }
         case .shuttingDown(let stage):
@@ -183,7 +190,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
             if plan.ends(at: stage) { abandon(.shuttingDown) }
         case .sessionEnded:
             // A session that never connected has been rejected, and the next one probably will be too.
-            guard session.epoch == 0, case .ended(let code) = session.connectionStatus, code != .sessionExpired else {
+            let hasNeverConnected = session.epoch == 0
+            guard hasNeverConnected, case .ended(let code) = session.connectionStatus, code != .sessionExpired else {
                 return requestAdmission()
             }
             fail(RequestFailure(code))
@@ -199,12 +207,14 @@ final class LockTicket: CallWait, AdmissionWaiter {
         }
     }
 
-    /// Called whenever a listing shows that the znode `name` must wait.
+    /// Called whenever a listing shows that the znode `name` must wait. If the queue is crowded, this collects the evidence
+    /// for the ``CancellationHistory``: the start of the wait, and one holder for each of the call's queues.
     func recordWait(of name: String, _ view: QueueView) {
         let isCrowded = Overtime.isCrowded(ahead: view.ahead, policy: lockQueue.policy)
         let reservation = state.withLock { state in
             if isCrowded, state.crowdedWait == nil, let start = state.reservation?.arrival {
-                let own = queues == nil ? SequenceNumber(ofName: name) : nil
+                let hasOneNode = queues == nil
+                let own = hasOneNode ? SequenceNumber(ofName: name) : nil
                 state.crowdedWait = .init(start: start, numbers: own.map { (view.head.sequence.rawValue, $0.rawValue) })
             }
             if let wait = state.crowdedWait, wait.holders.count < (queues?.paths.count ?? 1) {
@@ -220,10 +230,11 @@ final class LockTicket: CallWait, AdmissionWaiter {
     func fail(_ failure: RequestFailure) { abandon(.failed(failure, operation: "acquire")) }
 
     func takeOvertime() -> Duration? {
-        guard
-            var deadline = state.withLock({ $0.contender == nil && $0.deadline.firstAttempt == nil ? nil : $0.deadline }
-            )
-        else { return nil }
+        let extensible = state.withLock { state -> WaitDeadline? in
+            let mayBeExtended = state.contender != nil || state.deadline.firstAttempt != nil
+            return mayBeExtended ? state.deadline : nil
+        }
+        guard var deadline = extensible else { return nil }
         defer { state.withLock { $0.deadline = deadline } }
         return deadline.extend(limit: plan.limit, at: .now, isInCrowd: isInCrowd, overtime: takeOvertime(after:))
     }
@@ -238,6 +249,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
             && Overtime.waiters(among: driver.contendersAhead, policy: lockQueue.policy) > 0
     }
 
+    /// Returns the ``Overtime`` after a timeout of this length, or `nil` if the call leaves on time. Overtime is only
+    /// for a call that waits behind other contenders while the servers respond.
     func takeOvertime(after timeout: Duration) -> Duration? {
         guard let driver = state.withLock({ $0.contender })?.driver, !plan.onlyIfAvailable, driver.hasWaited,
             client.isServerResponding, let roundTrip = reservation?.writeLatency
@@ -256,7 +269,12 @@ final class LockTicket: CallWait, AdmissionWaiter {
     }
 
     private func abandon(_ reason: QueueMachine.ExitReason) {
-        let (contender, wasEnded) = state.withLock { ($0.contender, exchange(&$0.isEnded, with: $0.contender == nil)) }
+        let (contender, wasEnded) = state.withLock { state in
+            let wasEnded = state.isEnded
+            // With a contender, the ticket ends only when that has left its queues.
+            state.isEnded = state.contender == nil
+            return (state.contender, wasEnded)
+        }
         // A first attempt reports no error, so it needs none of the requests that explain a timeout.
         if let contender {
             return contender.abandonWait(reason == .timedOut && firstAttempt != nil ? .cancelled : reason)
