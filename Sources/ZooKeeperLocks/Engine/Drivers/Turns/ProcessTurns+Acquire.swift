@@ -56,15 +56,17 @@ extension ProcessTurns {
 
         func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
 
+        /// Decides whether the task keeps waiting. The crowd can be among this process's tasks, or in the queue of
+        /// znodes.
         func takeOvertime() -> Duration? {
             let ticket = turns.waitingContender?.ticket
-            var isCrowded: Bool {
+            var isCrowdedLocally: Bool {
                 progress.withLock { $0.isCrowded }
                     && turns.state.withLock { $0.machine.waiters.count } >= Self.crowdSize
             }
             var deadline = progress.withLock { $0.deadline }
             defer { progress.withLock { $0.deadline = deadline } }
-            return deadline.extend(limit: limit, at: .now, isInCrowd: isCrowded || ticket?.isInCrowd == true) {
+            return deadline.extend(limit: limit, at: .now, isInCrowd: isCrowdedLocally || ticket?.isInCrowd == true) {
                 ticket?.takeOvertime(after: $0)
             }
         }
@@ -98,6 +100,7 @@ extension ProcessTurns {
         if let turn = takeTurn() {
             onPosition?(turn.contender.position(ahead: 0))
             if let limit = lockQueue.configuration.maximumHold { turn.limitHold(to: limit) }
+            // The caller is running, so it has received the grant. Only a body still has to collect it.
             if call.collector == .body, let session = turn.contender.session { turn.awaitCollection(in: session) }
             let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
             observed?.ended(with: lease, isHandover: false)
@@ -106,7 +109,8 @@ extension ProcessTurns {
         do throws(LockError) {
             let lease = try await wait(share, lockQueue, call, onPosition, file, line)
             // The first turn on a znode waits for the server even if the lock is free.
-            observed?.ended(with: lease, isHandover: lease.fencingToken.turn != 1 || lease.contender.driver.hasWaited)
+            let isFirstTurn = lease.fencingToken.turn == 1
+            observed?.ended(with: lease, isHandover: !isFirstTurn || lease.contender.driver.hasWaited)
             return lease
         } catch {
             observed?.ended(with: error, timeout: call.timeout)
@@ -114,6 +118,10 @@ extension ProcessTurns {
         }
     }
 
+    /// Waits for a turn. The call waits again if its first attempt times out (see ``CancellationHistory``), or if the
+    /// client has released a turn that the task did not collect in time.
+    ///
+    /// - Parameter previous: The call's first attempt, if this is the second.
     private func wait(
         _ share: Share, _ lockQueue: LockQueue, _ call: CallPlan,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int,
@@ -123,17 +131,23 @@ extension ProcessTurns {
         defer { plan.end() }
         do throws(LockError) {
             try plan.begin(call, in: lockQueue)
-            let (wait, ahead) = try startWait(share, lockQueue, following: plan, isFirst: previous == nil, onPosition)
-            let holder =
+            let (waiter, ahead) = try startWait(
+                share, lockQueue, following: plan, mayMakeTwoAttempts: previous == nil, onPosition)
+            let holderHash =
                 state.withLock { $0.holder?.turn.token.hashValue }
                 ?? waitingContender?.driver.lastKnownPosition?.head.hashValue
-            let outcome = await wait.outcome(endsWithService: plan.endsWithService)
-            let (deadline, isCrowded) = wait.progress.withLock { $0 }
-            let shared = outcome.contender?.ticket.crowdedWait
+            let outcome = await waiter.outcome(endsWithService: plan.endsWithService)
+            let (deadline, isCrowded) = waiter.progress.withLock { $0 }
+            let sharedWait = outcome.contender?.ticket.crowdedWait
             let crowdedWait: CancellationHistory.Wait? =
-                previous.map { .init(start: $0.end - $0.length) }
-                ?? (isCrowded || shared != nil
-                    ? .init(start: wait.start, holders: holder.map { [$0] } ?? shared?.holders ?? []) : nil)
+                if let previous {
+                    // The wait began with the first attempt.
+                    .init(start: previous.end - previous.length)
+                } else if isCrowded || sharedWait != nil {
+                    .init(start: waiter.start, holders: holderHash.map { [$0] } ?? sharedWait?.holders ?? [])
+                } else {
+                    nil
+                }
             if Task.isCancelled, let crowdedWait { lockQueue.recordEnd(of: crowdedWait) }
             if outcome.isTimeout, let first = deadline.firstAttempt, !call.hasExpired {
                 // The lock may have been granted after the last task had stopped waiting.
@@ -150,8 +164,8 @@ extension ProcessTurns {
                 turn.crowdedWait.withLock { $0 = crowdedWait }
                 return Lease(of: turn, token: turn.turn.token, file: file, line: line)
             case .left(.timedOut, _) where plan.onlyIfAvailable: throw noResponseError()
-            case .left(.timedOut, let left):
-                throw await timeoutError(behind: left, after: .init(behind: ahead), plan.limit)
+            case .left(.timedOut, let stillAhead):
+                throw await timeoutError(behind: stillAhead, after: .init(behind: ahead), plan.limit)
             case .left(let reason, _): throw error(reason)
             case .contenderExited(let reason, let contender):
                 throw await error(reason, contender, after: .init(behind: ahead), plan.limit)
@@ -163,10 +177,11 @@ extension ProcessTurns {
 
     /// Requests a turn, and returns the wait for it and the number of tasks ahead.
     @inline(never) private func startWait(
-        _ share: Share, _ lockQueue: LockQueue, following plan: WaitPlan, isFirst: Bool,
+        _ share: Share, _ lockQueue: LockQueue, following plan: WaitPlan, mayMakeTwoAttempts: Bool,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?
     ) throws(LockError) -> (Waiter, ahead: Int) {
         if lockQueue.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
+        // Unless this process holds the lock, a turn needs the servers, and the call has no time to wait for them.
         if plan.limit?.length == .zero, heldNode == nil { throw noResponseError() }
         let waiter = Waiter(
             in: self, following: plan, onPosition: onPosition, maximumHold: lockQueue.configuration.maximumHold)
@@ -178,10 +193,10 @@ extension ProcessTurns {
             guard heldNode == nil else { throw .timedOut(lockQueue.path, ahead: ahead, holder: nil) }
             throw Timeout(path: lockQueue.path, ahead: ahead, wasBlocked: true).error(of: lockQueue.client)
         case .waits(let ticket, let ahead):
-            let services = isFirst ? lockQueue.client.currentSession?.services : nil
+            let services = mayMakeTwoAttempts ? lockQueue.client.currentSession?.services : nil
             let first = services.flatMap { lockQueue.firstAttempt(timeout: plan.timeout, $0) }
             waiter.progress.withLock {
-                $0 = (WaitDeadline(firstAttempt: first), ahead >= Waiter.crowdSize)
+                $0 = (deadline: WaitDeadline(firstAttempt: first), isCrowded: ahead >= Waiter.crowdSize)
             }
             plan.start(waiter, until: first?.end) { [self] in
                 leave(ticket, $0)
@@ -214,6 +229,7 @@ extension ProcessTurns {
             timeout.wasBlocked = true
         } else if let contender = waitingContender {
             let admissionDelay = contender.ticket.reservation?.delay
+            // A lack of room in the session takes precedence over the task's own delay, and that over other delays.
             timeout.delay = if case .noRoom = admissionDelay { admissionDelay } else { delay ?? admissionDelay }
             let position = contender.driver.lastKnownPosition
             timeout.ahead = position.map { $0.count + localAhead }

@@ -37,6 +37,7 @@ extension ProcessTurns {
         return work
     }
 
+    /// Takes the machine's actions, and omits those whose contender or turn no longer exists.
     private func workItems(_ state: inout State) -> [Work] {
         state.machine.takeActions().compactMap { action in
             switch action {
@@ -53,18 +54,7 @@ extension ProcessTurns {
             case .withdraw(let node, let waiter):
                 state.leaving[node] = waiter
                 return state.contenders[node].map { .withdraw($0, waiter.interruption ?? .cancelled) }
-            case .release(let node):
-                let watch = state.watch?.node == node ? state.watch : nil
-                if watch != nil { state.watch = nil }
-                // Keep the contender if it still has to notify the last task that stopped waiting.
-                let contender =
-                    state.leaving[node] == nil
-                    ? state.contenders.removeValue(forKey: node) : state.contenders[node]
-                if let contender { state.previous = contender.node }
-                // Cancel a timer that is no longer needed, so that it does not retain this object.
-                let timer = state.machine.wakesAt == nil ? state.timer : nil
-                if timer != nil { state.timer = nil }
-                return contender.map { .release($0, watch.map { ($0.session, $0.id) }, timer) }
+            case .release(let node): return prepareRelease(of: node, &state)
             case .fail(let waiters, let node):
                 return state.contenders[node].map { .fail(waiters, $0) }
             case .reject(let waiter): return .reject(waiter)
@@ -72,6 +62,21 @@ extension ProcessTurns {
             case .wake(let due): return .wake(at: due)
             }
         }
+    }
+
+    /// Takes the contender of a znode out of the state, together with its watch and the timer, and returns their release.
+    private func prepareRelease(of node: Int, _ state: inout State) -> Work? {
+        let watch = state.watch?.node == node ? state.watch : nil
+        if watch != nil { state.watch = nil }
+        // Keep the contender if it still has to notify the last task that stopped waiting.
+        let contender =
+            state.leaving[node] == nil
+            ? state.contenders.removeValue(forKey: node) : state.contenders[node]
+        if let contender { state.previous = contender.node }
+        // Cancel a timer that is no longer needed, so that it does not retain this object.
+        let timer = state.machine.wakesAt == nil ? state.timer : nil
+        if timer != nil { state.timer = nil }
+        return contender.map { .release($0, watch.map { ($0.session, $0.id) }, timer) }
     }
 
     func begin(_ turn: Machine.Turn, of contender: Contender, _ state: inout State) -> LocalTurn {
@@ -88,6 +93,8 @@ extension ProcessTurns {
         LockTicket(lockQueue, plan) { self.handlePosition(node, $0) }.sharedContender { self.handleReport(node, $0) }
     }
 
+    /// Schedules the machine's only timer. This replaces the earlier one, unless the machine no longer wants to wake at
+    /// `due`.
     private func wake(at due: Duration) {
         let timer = TimerThread.shared.schedule(at: start.instant + due) { [self] in
             let now = now
@@ -119,6 +126,7 @@ extension ProcessTurns {
             case .listQueue(let contender, let node): listQueue(contender, node)
             case .wake(let due):
                 wake(at: due)
+            // This item only had to retain the share until the mutex was unlocked.
             case .dropShare: break
             }
         }

@@ -62,7 +62,8 @@ final class ProcessTurns: Sendable {
             perform(work)
             guard let turn else { return nil }
             // The lease may have expired without the loss having been reported yet.
-            guard turn.contender.currentLoss(nil) != nil else { return turn }
+            let isLost = turn.contender.currentLoss(nil) != nil
+            guard isLost else { return turn }
             turn.requestRelease()
         }
     }
@@ -77,7 +78,8 @@ final class ProcessTurns: Sendable {
     ///
     /// - Parameter share: The requested lock's reference to these turns.
     func requestTurn(_ waiter: Waiter, mayWait: Bool, for share: Share) -> Machine.TurnResponse {
-        let (result, contender, queued) = step { state -> (Machine.TurnResponse, Contender?, QueuePosition?) in
+        let (result, holdingContender, waitingPosition) = step {
+            state -> (Machine.TurnResponse, Contender?, QueuePosition?) in
             let result = state.machine.request(waiter, mayWait: mayWait)
             state.share = share
             if case .entering(let node, _) = state.machine.node, let position = state.position, position.node == node {
@@ -92,7 +94,8 @@ final class ProcessTurns: Sendable {
             return (result, contender, nil)
         }
         guard case .waits(_, let ahead) = result else { return result }
-        if let onPosition = waiter.onPosition, var position = contender?.position(ahead: 0) ?? queued {
+        if let onPosition = waiter.onPosition, var position = holdingContender?.position(ahead: 0) ?? waitingPosition {
+            // The task is behind the contenders ahead of this process, and behind the earlier tasks in it.
             position.ahead += ahead
             onPosition(position)
         }
@@ -153,43 +156,52 @@ final class ProcessTurns: Sendable {
         case .clientShuttingDown:
             step { $0.machine.revoked(node) }
             for waiter in state.withLock(\.machine.waiters.waiting) { leaveIfShuttingDown(waiter) }
-        case .waitFinished(.granted(let grant)):
-            guard let contender = state.withLock({ $0.contenders[node] }) else { return }
-            let work = state.withLock { state in
-                state.machine.granted(node, czxid: grant.own.czxid, hasWaited: state.lastContendedNode == node)
-                return prepare(&state)
-            }
-            _ = contender.addLossHandler(
-                LossHandler(stop: { [self] in stopTurn(on: node, because: $0) }, notify: { [self] in lost(node, $0) }))
-            // The contender's machine is still busy with the grant; see ``MachineDriver/post(_:of:)``.
-            contender.driver.whenIdle { [self] in
-                perform(work)
-                // If a shutdown began in the meantime, there was no holder to notify, so apply it now.
-                if lockQueue.client.isShuttingDown { step { $0.machine.revoked(node) } }
-            }
-            if let waiter = state.withLock({ $0.leaving.removeValue(forKey: node) }) {
-                // The lock was granted despite the withdrawal, and is being released again.
-                state.withLock { _ = $0.contenders.removeValue(forKey: node) }
-                waiter.finish(.contenderExited(waiter.interruption ?? .cancelled, contender))
-            }
-        case .waitFinished(.exited):
-            let contender = step { state in
-                state.machine.entryFailed(node)
-                return state.contenders[node]
-            }
-            let waiter = state.withLock { state in
-                state.contenders[node] = nil
-                return state.leaving.removeValue(forKey: node)
-            }
-            if let waiter, let contender {
-                waiter.finish(.contenderExited(waiter.interruption ?? .cancelled, contender))
-            }
+        case .waitFinished(.granted(let grant)): handleGrant(grant, of: node)
+        case .waitFinished(.exited): handleExit(of: node)
+        }
+    }
+
+    /// Starts the turns on a znode that has been granted the lock.
+    private func handleGrant(_ grant: Contender.Grant, of node: Int) {
+        guard let contender = state.withLock({ $0.contenders[node] }) else { return }
+        let work = state.withLock { state in
+            state.machine.granted(node, czxid: grant.own.czxid, hasWaited: state.lastContendedNode == node)
+            return prepare(&state)
+        }
+        _ = contender.addLossHandler(
+            LossHandler(stop: { [self] in stopTurn(on: node, because: $0) }, notify: { [self] in lost(node, $0) }))
+        // The contender's machine is still busy with the grant; see ``MachineDriver/post(_:of:)``.
+        contender.driver.whenIdle { [self] in
+            perform(work)
+            // If a shutdown began in the meantime, there was no holder to notify, so apply it now.
+            if lockQueue.client.isShuttingDown { step { $0.machine.revoked(node) } }
+        }
+        if let waiter = state.withLock({ $0.leaving.removeValue(forKey: node) }) {
+            // The lock was granted despite the withdrawal, and is being released again.
+            state.withLock { _ = $0.contenders.removeValue(forKey: node) }
+            waiter.finish(.contenderExited(waiter.interruption ?? .cancelled, contender))
+        }
+    }
+
+    /// Reports a contender that exited without the lock to the machine, and to the task that awaits its withdrawal.
+    private func handleExit(of node: Int) {
+        let contender = step { state in
+            state.machine.entryFailed(node)
+            return state.contenders[node]
+        }
+        let waiter = state.withLock { state in
+            state.contenders[node] = nil
+            return state.leaving.removeValue(forKey: node)
+        }
+        if let waiter, let contender {
+            waiter.finish(.contenderExited(waiter.interruption ?? .cancelled, contender))
         }
     }
 
     /// Forwards an event of the znode to the turn that is currently in progress.
     private func forward(_ event: LeaseEvent, _ node: Int) {
         let holder = step { state in
+            // Only a revocation request is sticky. It applies to the znode, and so also to later turns.
             if event.isSticky {
                 state.revocation = (node, event)
                 state.machine.revoked(node)
@@ -208,9 +220,12 @@ final class ProcessTurns: Sendable {
         step { $0.machine.lost(node, reason) }
     }
 
+    /// Records the position of the shared contender, and reports to each waiting task its own position behind that.
     func handlePosition(_ node: Int, _ position: QueuePosition) {
         let waiters = state.withLock { state in
-            let others = position.predecessor == state.previous ? position.ahead - 1 : position.ahead
+            // The znode that this process has just released may still exist, and is no sign of contention.
+            let followsOwnNode = position.predecessor == state.previous
+            let others = followsOwnNode ? position.ahead - 1 : position.ahead
             if others > 0 { state.lastContendedNode = node }
             state.position = (node, position)
             return state.machine.waiters.waiting
