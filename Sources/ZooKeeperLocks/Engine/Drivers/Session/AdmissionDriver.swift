@@ -37,6 +37,13 @@ final class AdmissionDriver: Sendable {
         var nextWarning: Uptime?
     }
 
+    /// A backlog counts as large if more calls than this are queued.
+    private static let largeBacklog = 1_024
+    private static let refreshInterval = Duration.seconds(1)
+    /// How long a call must have waited for room or for the window before a warning is logged.
+    private static let warningDelay = Duration.seconds(2)
+    private static let warningInterval = Duration.seconds(30)
+
     let state: Locked<State>
     let hasLargeBacklog = Atomic(false)
 
@@ -55,8 +62,9 @@ final class AdmissionDriver: Sendable {
     /// Requests room for a call, without calling `waiter`. Pass the result to ``start(_:for:in:)``, and end the
     /// reservation when the call has stopped waiting or has deleted its znodes.
     func request(_ demand: AdmissionDemand, for waiter: Waiter, in session: Session) -> (Reservation, Start) {
-        // In a session that has ended, the call's requests fail with the reason for that.
-        var ticket = Queue.Ticket.max
+        // In a session that has ended, the call counts as admitted, and its requests fail with the reason for that.
+        let noTicket = Queue.Ticket.max
+        var ticket = noTicket
         var start = Start(event: .admitted)
         var arrival: Uptime?
         withState(in: session) { state, conditions in
@@ -68,7 +76,9 @@ final class AdmissionDriver: Sendable {
             let result = state.queue.request(demand, for: waiter, mayOvertake: !state.isAdmitting, conditions)
             ticket = result.ticket
             guard result.verdict == .queued else { return }
+            // A queued call has no verdict yet, but must learn of a shutdown that has already begun.
             start.event = state.shutdownStage.map { .shuttingDown($0) }
+            // An update starts the timer, and admits calls unless a task is about to do that.
             start.needsUpdate = state.timer == nil || (state.queue.isOpen(conditions) && !state.isAwaitingThread)
         }
         return (
@@ -92,14 +102,18 @@ final class AdmissionDriver: Sendable {
         var lacksRoom = false
         withState(in: session) { state, conditions in
             change(&state.queue, conditions)
-            hasLargeBacklog.store(state.queue.queuedCount > 1_024, ordering: .relaxed)
+            hasLargeBacklog.store(state.queue.queuedCount > Self.largeBacklog, ordering: .relaxed)
             guard state.queue.queuedCount > 0 else { return }
-            state.timer = state.timer ?? TimerThread.shared.schedule(at: .now + .seconds(1)) { self.refresh(session) }
+            if state.timer == nil {
+                state.timer = TimerThread.shared.schedule(at: .now + Self.refreshInterval) { self.refresh(session) }
+            }
             guard !state.isAdmitting, state.queue.isOpen(conditions) else { return }
             isAdmitting = immediately || !hasLargeBacklog.load(ordering: .relaxed)
             state.isAdmitting = isAdmitting
-            needsTask =
-                !isAdmitting && !state.queue.lines.byGroup.isEmpty && !exchange(&state.isAwaitingThread, with: true)
+            guard !isAdmitting, !state.queue.lines.byGroup.isEmpty else { return }
+            // The calls in those lines await no lock, so a task can admit them. One such task is enough.
+            needsTask = !state.isAwaitingThread
+            state.isAwaitingThread = true
         }
         if needsTask {
             Task.detached { [self, start = Uptime.now] in
@@ -124,23 +138,27 @@ final class AdmissionDriver: Sendable {
                     event = .rejected(state.queue.noRoomFailure("no room for a call that does not wait", conditions))
                 }
                 guard let waiter else { return }
+                // A call that has only moved to another line gets no event.
                 if let event { waiter.admissionChanged(event, in: session) }
             }
         }
+        // The session may be counting znodes that other clients have deleted.
         if lacksRoom { session.auditIfDue() }
     }
 
+    /// Runs periodically while calls are queued. It wakes them, and logs a warning if one has waited for long.
     private func refresh(_ session: Session) {
         var warning: (message: String, metadata: Logger.Metadata)?
         let hasOutage = session.hasRecentOutage
         withState(in: session) { state, conditions in
-            let isOverdue = conditions.now - (state.queue.refresh() ?? conditions.now) >= .seconds(2)
+            let oldestArrival = state.queue.refresh() ?? conditions.now
+            let isOverdue = conditions.now - oldestArrival >= Self.warningDelay
             state.timer = nil
             // An outage is logged separately.
             guard isOverdue, conditions.isConnected, !hasOutage else { return }
             if let nextWarning = state.nextWarning, conditions.now < nextWarning { return }
             warning = state.queue.warning(conditions)
-            state.nextWarning = conditions.now + .seconds(30)
+            state.nextWarning = conditions.now + Self.warningInterval
         }
         if let warning { session.logger.report(.warning, "\(warning.message)", metadata: warning.metadata) }
         update(in: session, immediately: true) { _, _ in }

@@ -13,7 +13,7 @@ package final class DeferredWork: Sendable {
 
     private struct Item {
         var intervals: UInt64
-        /// In intervals since `origin`. The timer's next run sets it, so that scheduling need not read the clock.
+        /// In intervals since `origin`. The timer's next run sets it.
         var due: Double?
         var runsOnClose: Bool
         var body: @Sendable () -> Void
@@ -60,10 +60,12 @@ package final class DeferredWork: Sendable {
     }
 
     private func runDueItems() {
+        // Times are in intervals since `origin`.
         let now = (.now - origin) / Self.interval
         let (items, needsTimer) = state.withLock { state in
             var isAnyDue = false
             state.items.update { item in
+                // A new item gets its time only here, so that scheduling need not read the clock.
                 let due = item.due ?? now + Double(item.intervals)
                 item.due = due
                 isAnyDue = isAnyDue || due <= now

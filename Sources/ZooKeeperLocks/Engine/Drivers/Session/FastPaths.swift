@@ -96,9 +96,10 @@ final class FastPaths: Sendable {
         }
     }
 
-    /// Records that the child has been deleted and that it existed until that deletion.
+    /// Records that the child has been deleted and that it existed until that deletion. Starts to watch the parent if
+    /// the fast path requests that, and the limits on watches allow it.
     func recordDelete(sequence last: Int32, in path: NodePath, of session: Session, deadline: RequestDeadline) {
-        let attempt = state.withLock { state -> Int? in
+        let watchAttempt = state.withLock { state -> Int? in
             let isBelowLimit = state.watched < State.maximumWatched
             return state.change(path) { entry in
                 entry.fastPath.recordDelete(sequence: last)
@@ -106,15 +107,19 @@ final class FastPaths: Sendable {
                 return hasRoom ? entry.fastPath.requestWatchIfNeeded() : nil
             }
         }
-        if let attempt { watchParent(path, attempt, session, deadline) }
+        if let watchAttempt { watchParent(path, watchAttempt, session, deadline) }
     }
 
+    /// Sets the watch that shows that the parent has not been recreated.
+    ///
+    /// - Parameter attempt: The number by which the fast path tells this watch from earlier ones.
     private func watchParent(_ path: NodePath, _ attempt: Int, _ session: Session, _ deadline: RequestDeadline) {
         let watch = try? session.reserveWatch(on: path, by: .get) { [self] _ in stopWatching(path, attempt) }
         state.withLock { state in
             state.watched += 1
             state.entries[path]?.watch = watch
         }
+        // Stopping counts the watches again, which undoes the increment.
         guard let watch else { return stopWatching(path, attempt) }
         session.submit(.get(path, watch: watch), deadline: deadline) { [self] result in
             if case .success = result {

@@ -67,6 +67,7 @@ final class LeftoverNodesDriver: Sendable {
             return (state.nodes.handle(event), state.session)
         }
         for action in actions {
+            // A completion is called even after the session has ended. All other actions need the session.
             if case .finish(_, let completion, let result) = action { completion(result) }
             guard let session else { continue }
             switch action {

@@ -8,7 +8,7 @@ final class PathRenewalDriver: Sendable {
     /// A call that cannot enter the queue of an exhausted path.
     struct Waiter: Sendable {
         let call: any RequestOwner
-        /// When the call stops waiting for readers or holders of permits, which may themselves be waiting for it.
+        /// When the call stops waiting for readers or holders of permits, or `nil` if it never does.
         let sharingLimit: Uptime?
         let onBusy: @Sendable (QueueView.Ahead) -> Void
         let completion: @Sendable (Result<Void, RequestFailure>) -> Void
@@ -34,6 +34,8 @@ final class PathRenewalDriver: Sendable {
     }
 
     private static let maximumBackgroundRuns = 16
+    /// The pause after a temporary failure, if calls are waiting for the renewal.
+    private static let retryPause = Duration.milliseconds(100)
 
     private let state = Locked(State())
     private let isActive = Atomic(false)
@@ -57,11 +59,12 @@ final class PathRenewalDriver: Sendable {
     func renew(
         _ path: NodePath, in session: Session, for waiter: Waiter?, makeAttempt: @escaping @Sendable () -> PathRenewal
     ) {
-        let (isNew, position) = state.withLock { state -> (Bool, QueueView.Ahead?) in
-            if waiter == nil {
+        let (isNew, position) = state.withLock { state -> (isNew: Bool, position: QueueView.Ahead?) in
+            let isBackground = waiter == nil
+            if isBackground {
                 let mayRunInBackground =
                     state.schedule.isDue(path, at: .now) && state.runs.count < Self.maximumBackgroundRuns
-                guard mayRunInBackground else { return (false, nil) }
+                guard mayRunInBackground else { return (isNew: false, position: nil) }
             }
             let isNew = state.runs[path] == nil
             state.runs[path, default: Run()].waiters += waiter.map { [$0] } ?? []
@@ -86,6 +89,7 @@ final class PathRenewalDriver: Sendable {
         case .send(let requests, after: .zero):
             context.session.submitAll(requests) { [self] results in
                 var attempt = attempt
+                // Calls wait for a renewal only if the path has no numbers left, which can happen during an attempt.
                 if hasWaiters(for: attempt.path) { attempt.isExhausted = true }
                 let action = attempt.handle(results, elapsed: .now - start)
                 updateWaiters(of: attempt)
@@ -114,6 +118,7 @@ final class PathRenewalDriver: Sendable {
                 }
             for waiter in waiters {
                 if isFirstReport { waiter.onBusy(position) }
+                // Readers and holders of permits may themselves be waiting for this call, so it fails after its limit.
                 if isHeadShared, let limit = waiter.sharingLimit, limit < .now {
                     waiter.completion(.failure(.exhausted(Self.busyRemedy)))
                 }
@@ -125,6 +130,8 @@ final class PathRenewalDriver: Sendable {
         state.withLock { $0.runs[attempt.path]?.waiters.replaceSubrange(waiters.indices, with: remaining) }
     }
 
+    /// Removes the attempt's marker and logs its outcome. Then completes the waiting calls, or tries again for them
+    /// after a temporary failure.
     private func finish(_ attempt: PathRenewal, _ outcome: PathRenewal.Outcome, _ context: Context) {
         let session = context.session
         let path = attempt.path
@@ -134,13 +141,14 @@ final class PathRenewalDriver: Sendable {
         case nil: break
         }
         let hasEnded = if case .ended = session.connectionStatus { true } else { false }
-        let (waiters, warns) = state.withLock { state -> ([Waiter]?, Bool) in
+        let (waiters, retries, warns) = state.withLock { state -> (waiters: [Waiter], retries: Bool, warns: Bool) in
             let warns = state.schedule.record(outcome, of: path, at: .now)
             if outcome.isTemporary, !hasEnded, state.runs[path]?.waiters.isEmpty == false {
-                return (nil, warns)
+                return (waiters: [], retries: true, warns: warns)
             }
-            defer { isActive.store(state.isActive, ordering: .relaxed) }
-            return (state.runs.removeValue(forKey: path)?.waiters ?? [], warns)
+            let waiters = state.runs.removeValue(forKey: path)?.waiters ?? []
+            isActive.store(state.isActive, ordering: .relaxed)
+            return (waiters: waiters, retries: false, warns: warns)
         }
         var remedy: String?
         if case .impossible(let text) = outcome { remedy = text + ", or delete the path while no client uses it" }
@@ -153,7 +161,7 @@ final class PathRenewalDriver: Sendable {
                 "cannot renew a lock's path, which is running out of sequence numbers; \(remedy ?? Self.busyRemedy)",
                 metadata: ["zookeeper.lock.path": "\(path)"])
         }
-        guard let waiters else { return start(context, after: .milliseconds(100)) }
+        if retries { return start(context, after: Self.retryPause) }
         // The end of the session reaches the calls separately.
         for waiter in waiters where !hasEnded {
             waiter.completion(remedy.map { .failure(.exhausted($0)) } ?? .success(()))

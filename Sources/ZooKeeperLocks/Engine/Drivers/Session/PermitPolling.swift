@@ -30,6 +30,8 @@ final class PermitPolling: Sendable {
         }
     }
 
+    /// Ends a period, and checks the semaphores that had no listing in it. Another period follows while there are
+    /// waiters.
     private func poll(_ session: Session) {
         let previous = state.withLock { exchange(&$0, with: State()) }
         let waiters = session.services.permitWaiters.entries.withLock { Array($0.values) }
@@ -42,17 +44,21 @@ final class PermitPolling: Sendable {
         let quiet = driversByPath.filter { hash, drivers in
             !previous.listed.contains(hash) && !drivers.contains(where: \.isNextInLine)
         }
+        // Forget the `pzxid` of the semaphores that need no check.
         state.withLock { $0.changes = previous.changes.filter { quiet[$0.key] != nil } }
         for (hash, drivers) in quiet.shuffled().prefix(Self.maximumChecks) {
             check(drivers[0].lockQueue, changedSince: previous.changes[hash], in: session)
         }
     }
 
-    private func check(_ queue: LockQueue, changedSince known: Int64?, in session: Session) {
+    /// Lists a semaphore for its waiters, unless the `pzxid` of its path shows that no contender has joined or left.
+    ///
+    /// - Parameter knownPzxid: The value before the previous check's listing, or `nil` if there was none.
+    private func check(_ queue: LockQueue, changedSince knownPzxid: Int64?, in session: Session) {
         let services = session.services
         let limit = queue.client.configuration.requestTimeout
         session.submit(.exists(queue.path, watch: nil), deadline: .firm(after: limit)) { [self] result in
-            guard case .success(.stat(let stat)) = result, stat.pzxid != known else { return }
+            guard case .success(.stat(let stat)) = result, stat.pzxid != knownPzxid else { return }
             services.listings.list(queue.path, in: session, within: limit) { [self] result in
                 guard case .success(let children) = result else { return }
                 state.withLock { $0.changes[queue.pathHash] = stat.pzxid }

@@ -11,7 +11,7 @@ final class SessionServices: Sendable {
     /// each other, and the client can prepare one transaction while the servers execute another.
     let writes = GroupCommitDriver(window: 4)
     let listings = SharedListings(keepsPlace: true)
-    /// For calls that do not wait, behind a backlog. A listing that kept its place would retain all that end meanwhile.
+    /// For calls that do not wait, behind a backlog.
     let firmListings: SharedListings = SharedListings(keepsPlace: false)
     let verifications = SharedVerifications()
     let fastPaths = FastPaths()
@@ -67,8 +67,9 @@ extension Session {
             }
         }
         count(1)
-        let observer = recordsWork ? observe(delaysShutdown: true) { _ in }.0 : nil
-        return { [self] in
+        var observer: ObserverID?
+        if recordsWork { (observer, _) = observe(delaysShutdown: true) { _ in } }
+        return { [self, observer] in
             count(-1)
             if let observer { removeObserver(observer) }
         }

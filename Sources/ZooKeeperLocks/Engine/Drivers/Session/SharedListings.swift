@@ -72,16 +72,21 @@ final class SharedListings: Sendable {
         _ path: NodePath, in session: Session, within timeout: Duration, joining isJoining: Bool = false,
         handler: @escaping Handler
     ) {
-        let (isFirst, isSeparate) = state.withLock { state in
+        let (isFirst, isSeparate) = state.withLock { state -> (isFirst: Bool, isSeparate: Bool) in
             // Another thread may still be about to submit the listing, which the caller's next request would overtake.
-            if isJoining, state.unsubmittedCount > 0, state.listings[path] != nil { return (false, true) }
+            if isJoining, state.unsubmittedCount > 0, state.listings[path] != nil {
+                return (isFirst: false, isSeparate: true)
+            }
             let isFirst = state.listings.change(path) { listing in
-                guard listing?.add(handler, isJoining) == nil else { return false }
+                guard listing == nil else {
+                    listing?.add(handler, isJoining)
+                    return false
+                }
                 listing = Listing()
                 return true
             }
             if isFirst { state.unsubmittedCount += 1 }
-            return (isFirst, false)
+            return (isFirst: isFirst, isSeparate: false)
         }
         if isFirst { list(path, in: session, within: timeout, for: handler, and: []) }
         if isSeparate {
@@ -91,6 +96,8 @@ final class SharedListings: Sendable {
         }
     }
 
+    /// Submits one listing for these handlers, and then the next one if further callers have arrived in the meantime.
+    ///
     /// - Parameter others: Any additional handlers. They are passed separately because there are usually none.
     private func list(
         _ path: NodePath, in session: Session, within timeout: Duration, for first: @escaping Handler,
@@ -98,22 +105,22 @@ final class SharedListings: Sendable {
     ) {
         session.submit(.children(path, watch: nil), deadline: deadline(after: timeout)) { [self] result in
             let listing = state.withLock { state in
-                let listing = state.listings.change(path) { known in
-                    let listing = known ?? Listing()
-                    known = listing.next.isEmpty ? nil : Listing()
-                    return listing
+                let finished = state.listings.change(path) { inFlight in
+                    let previous = inFlight ?? Listing()
+                    inFlight = previous.next.isEmpty ? nil : Listing()
+                    return previous
                 }
-                if !listing.next.isEmpty { state.unsubmittedCount += 1 }
-                return listing
+                if !finished.next.isEmpty { state.unsubmittedCount += 1 }
+                return finished
             }
             // Send the next request before running the handlers, which may be slow.
-            if let first = listing.next.first {
-                list(path, in: session, within: timeout, for: first, and: Array(listing.next.dropFirst()))
+            if let nextFirst = listing.next.first {
+                list(path, in: session, within: timeout, for: nextFirst, and: Array(listing.next.dropFirst()))
             }
-            let list = result.childList
-            first(list)
-            for handler in others { handler(list) }
-            for handler in listing.joined { handler(list) }
+            let children = result.childList
+            first(children)
+            for handler in others { handler(children) }
+            for handler in listing.joined { handler(children) }
         }
         state.withLock { $0.unsubmittedCount -= 1 }
     }

@@ -19,7 +19,7 @@ final class SharedVerifications: Sendable {
 
         var waiting: [Verification] = []
         var isInFlight = false
-        /// One missing znode fails a whole transaction, so each failure halves the size of the next one.
+        /// The most verifications in the next transaction.
         var memberLimit = maximumMembers
     }
 
@@ -41,6 +41,8 @@ final class SharedVerifications: Sendable {
         if isFirst { sendNext(in: session) }
     }
 
+    /// Sends one transaction for as many waiting verifications as the limits allow, and for at least one. It has the
+    /// latest of their deadlines. Does nothing if none is waiting.
     private func sendNext(in session: Session) {
         var members = state.withLock { state in
             var count = 0
@@ -67,13 +69,16 @@ final class SharedVerifications: Sendable {
         session.submit(.commit(checks), deadline: deadline) { [self, members] in complete(members, $0, in: session) }
     }
 
+    /// Passes a transaction's result to its members. If the check of one znode has failed, only the member with that
+    /// znode receives the failure, and the others are sent again.
     private func complete(_ members: [Verification], _ result: RequestResult, in session: Session) {
         var finished = members
         var result = result.map { _ in Reply.done }
         var others: [Verification] = []
         if case .failure(var failure) = result, failure.code.isServerResponse, var index = failure.failedOperation {
             for (position, member) in members.enumerated() {
-                guard index >= member.nodes.count else {
+                // `index` counts from this member's first check, as it would in a transaction of its own.
+                if index < member.nodes.count {
                     others = members
                     finished = [others.remove(at: position)]
                     failure.failedOperation = index
@@ -84,6 +89,7 @@ final class SharedVerifications: Sendable {
             }
         }
         state.withLock { [others] state in
+            // One missing znode fails a whole transaction, so each such failure halves the size of the next one.
             let limit = others.isEmpty ? 2 * state.memberLimit : members.count / 2
             state.memberLimit = min(limit, State.maximumMembers)
             state.waiting.insert(contentsOf: others, at: 0)
