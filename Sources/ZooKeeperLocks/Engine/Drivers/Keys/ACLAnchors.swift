@@ -20,6 +20,8 @@ final class ACLAnchors: Sendable {
         let credentialCount: Int
     }
 
+    private enum Registration { case added, alreadyProtected, overLimit }
+
     private final class Warning: Sendable { let isLogged: Promise<Void> = Promise() }
 
     private struct Attempt: Sendable {
@@ -39,10 +41,15 @@ final class ACLAnchors: Sendable {
         let client = queue.client
         guard acl != .sharedOpen, let parent = queue.configuration.keyedParent else { return }
         let key = Key(acl: acl, credentialCount: client.credentialCount)
-        switch protected.withLock({ $0.count < Self.maximumACLs || $0.contains(key) ? $0.insert(key).inserted : nil }) {
-        case false?: return
-        case nil: return Self.warn(parent, "the session uses more than \(Self.maximumACLs) ACLs", client)
-        case true?: break
+        let registration = protected.withLock { keys -> Registration in
+            guard keys.count < Self.maximumACLs || keys.contains(key) else { return .overLimit }
+            let (isNew, _) = keys.insert(key)
+            return isNew ? .added : .alreadyProtected
+        }
+        switch registration {
+        case .alreadyProtected: return
+        case .overLimit: return Self.warn(parent, "the session uses more than \(Self.maximumACLs) ACLs", client)
+        case .added: break
         }
         let (observer, _) = session.observe(delaysShutdown: true) { _ in }
         let deadline = RequestDeadline.firm(after: client.configuration.requestTimeout)
@@ -79,12 +86,14 @@ final class ACLAnchors: Sendable {
         attempt.session.submit(.getACL(path), deadline: attempt.deadline) { result in
             switch result {
             case .success(.acl(stored, _)): attempt.finish(nil)
+            // The znode has another ACL, or one that this client cannot read.
             case .success: find(stored, at: next, attempt)
             case .failure(let failure) where failure.code == .notAuthorized: find(stored, at: next, attempt)
             case .failure(let failure) where failure.code == .noNode && index != nil:
                 let request = Request.create(path, data: [], mode: .persistent, acl: attempt.acl)
                 attempt.session.submit(request, deadline: attempt.deadline) { result in
                     guard case .failure(let failure) = result else { return attempt.finish(nil) }
+                    // If another client has just created this anchor, check its ACL.
                     if failure.code == .nodeExists { find(stored, at: index, attempt) } else { attempt.finish(failure) }
                 }
             case .failure(let failure): attempt.finish(failure)
@@ -93,7 +102,8 @@ final class ACLAnchors: Sendable {
     }
 
     private static func warn(_ parent: NodePath, _ reason: String, _ client: ZooKeeperClient) {
-        guard client.attachments.value(of: Warning.self, Warning.init).isLogged.resolve(()) else { return }
+        let isFirstWarning = client.attachments.value(of: Warning.self, Warning.init).isLogged.resolve(())
+        guard isFirstWarning else { return }
         client.configuration.logger.report(
             .warning,
             """

@@ -71,13 +71,17 @@ final class KeyPaths: Sendable {
         }
     }
 
+    /// Deletes the unused paths, and schedules another cleanup for those that the table keeps for now.
     func cleanUp(in session: Session, of client: ZooKeeperClient) {
         let run = CleanupRun(session, client)
         // Take the observers first, because a later one belongs to paths that this cleanup may not include.
         let replaced = scheduled.withLock { exchange(&$0, with: []) }
-        let now: Uptime? = client.isShuttingDown || client.state == .closed ? nil : .now
+        // Without a time, the table keeps no path.
+        let isClientEnding = client.isShuttingDown || client.state == .closed
+        let now: Uptime? = isClientEnding ? nil : .now
         let (cleanup, keepsPaths) = table.withLock { ($0.takeCleanup(at: now), $0.hasUnusedPaths) }
         if keepsPaths { scheduleCleanup(in: session, of: client) }
+        // A run starts with a count of one, which the number of its paths now replaces.
         run.changePendingCount(by: cleanup.deletions.count + cleanup.inspections.count - 1)
         for (observer, work) in replaced {
             session.removeObserver(observer)
@@ -93,6 +97,8 @@ final class KeyPaths: Sendable {
         }
     }
 
+    /// Deletes the paths in one transaction. After a failure, the table decides which to delete again, inspect or
+    /// abandon.
     private func delete(_ paths: [KeyTable.UnusedPath], in run: CleanupRun) {
         run.session.submit(KeyTable.deletion(of: paths), deadline: run.deadline) { [self] result in
             guard case .failure(let failure) = result else { return complete(paths, nil, in: run) }
@@ -100,7 +106,9 @@ final class KeyPaths: Sendable {
             for group in retry.deletions { delete(group, in: run) }
             for unused in retry.inspections {
                 deleteIfEmpty(unused.path, in: run.session, deadline: run.deadline) { [self] in
-                    complete([unused], $0, isContention: $0 == .notEmpty && failure.code == .badVersion, in: run)
+                    // After a lost connection, `notEmpty` may only mean that the path could not be read.
+                    let isContention = $0 == .notEmpty && failure.code == .badVersion
+                    complete([unused], $0, isContention: isContention, in: run)
                 }
             }
             if !retry.abandoned.isEmpty {

@@ -63,6 +63,8 @@ final class KeySweep: Sendable {
         }
     }
 
+    /// Finds the empty paths of the next round, and deletes those that are unchanged after ``minimumAge``. A shutdown
+    /// skips that delay.
     private func readSample() {
         gather(nextRound()) { (path, report: @escaping @Sendable (Candidate?) -> Void) in
             session.submit(.get(path, watch: nil), deadline: deadline) {
@@ -82,16 +84,18 @@ final class KeySweep: Sendable {
         }
     }
 
+    /// Deletes the sample's paths that have stayed empty, and starts another round if it has deleted any. Both the
+    /// timer and a shutdown call this, so the candidates may already have been taken.
     private func deleteCandidates() {
         let (candidates, isShuttingDown) = state.withLock { ($0.candidates.take(), $0.isShuttingDown) }
         guard let candidates else { return }
-        // A shutdown should not wait, so it relies on the servers' clock instead.
-        let latest =
+        // A shutdown should not wait for the minimum age, so it relies on the servers' clock instead.
+        let latestMilliseconds =
             isShuttingDown ? Int64((Date().timeIntervalSince1970 - Self.minimumAge / .seconds(1)) * 1000) : .max
-        gather(candidates.filter { $0.stat.mtime <= latest }) {
+        gather(candidates.filter { $0.stat.mtime <= latestMilliseconds }) {
             (item, report: @escaping @Sendable (NodePath?) -> Void) in
-            keys.deleteIfEmpty(item.path, matching: item.stat, in: session, deadline: deadline) {
-                report($0 == nil ? item.path : nil)
+            keys.deleteIfEmpty(item.path, matching: item.stat, in: session, deadline: deadline) { failure in
+                report(failure == nil ? item.path : nil)
             }
         } completion: { [self] deleted in
             guard !deleted.isEmpty else { return end() }

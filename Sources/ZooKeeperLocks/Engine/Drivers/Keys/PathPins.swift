@@ -30,9 +30,14 @@ final class PathPins: Sendable {
         _ path: NodePath, attempt: Int = 1, hasAudited: Bool = false,
         completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
-        guard pins.withLock({ $0 != nil && $0?[path] == nil }) else { return completion(.success(())) }
+        let needsPin = pins.withLock { pins in
+            let areBeingRemoved = pins == nil
+            return !areBeingRemoved && pins?[path] == nil
+        }
+        guard needsPin else { return completion(.success(())) }
         let node = path.appending(unchecked: ChildName.pinPrefix + RandomUUID.next())
         let acl = lockQueue.configuration.acl
+        // A further attempt means that the path was deleted, so create it again directly ahead of the pin.
         if attempt > 1, session.isKnownUsable(acl) {
             let request = Request.create(path, data: ParentData.empty, mode: .container, acl: acl)
             session.submit(request, deadline: deadline) { _ in }
@@ -58,6 +63,7 @@ final class PathPins: Sendable {
                 if pins?[path] == nil { pins?[path] = node }
                 return pins?[path] == node
             }
+            // In the meantime, the pins may have been removed, or the path may have received another one.
             if !isNeeded { session.discard(node) }
             completion(.success(()))
         }
