@@ -22,6 +22,9 @@ extension Contender: LeaseHolder {
         return grant.session.validUntil(confirmed: configuration.waitsForConfirmedLease)?.instant ?? grant.time.instant
     }
 
+    /// Returns the reason why the lease was lost, even if that has not been reported yet, or `nil` if it was not lost.
+    ///
+    /// - Parameter stage: The body's new stage to record, if it has changed.
     func currentLoss(_ stage: BodyStage?) -> LossReason? {
         let (loss, isReleased, session) = state.withLock { state in
             if let stage { state.holdState.bodyStage = stage }
@@ -159,10 +162,12 @@ extension Contender: LeaseHolder {
     /// Releases the lock once. All callers wait for that same release, unless `awaitsRelease` is `false`.
     func release() async {
         requestRelease()
+        // With a shared contender, each turn records the end of its own call.
         if let wait = ticket.crowdedWait, configuration.turns == nil {
             lockQueue.recordEnd(of: wait, in: ticket.queues)
         }
         guard configuration.awaitsRelease else { return }
+        // An enclosing body that loses its lease has only the stop margin in which to end, so it stops waiting.
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [driver] in driver.cleanupTimedOut() }
         defer { enclosingLoss?.end() }
         await withUnsafeContinuation { waiter in
@@ -174,11 +179,13 @@ extension Contender: LeaseHolder {
         }
     }
 
+    /// Starts the release. Returns `false` if it has already been started.
     @discardableResult
     func requestRelease() -> Bool {
         // Mark the lease as released first, because deleting the znode can take longer than the lease lasts.
         guard markReleased() else { return false }
         if let loss = state.withLock({ $0.holdState.loss }) {
+            // Keep the time of an expiry, because the session's lease may be extended again.
             let end = Uptime(validUntil)
             if end <= .now { state.withLock { $0.expiredAt = end } }
             // The holder is stopped before the machine is notified, and a lost lock must not be handed over.

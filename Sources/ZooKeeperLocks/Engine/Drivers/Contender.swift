@@ -132,9 +132,12 @@ final class Contender: Sendable {
             return true
         }
         guard isFirst else { return false }
-        if let onReport {
-            onReport(.waitFinished(outcome))
-        } else if case .granted(let grant) = outcome {
+        if let reportToSharingTasks = onReport {
+            // The tasks that share a contender wait for their turns, each of which has its own time limits.
+            reportToSharingTasks(.waitFinished(outcome))
+            return false
+        }
+        if case .granted(let grant) = outcome {
             if ticket.plan.collector != nil {
                 awaitCollection(in: grant.session, callSince: ticket.reservation?.arrival)
             }
@@ -142,7 +145,7 @@ final class Contender: Sendable {
             // stuck.
             if let limit = configuration.maximumHold { limitHold(to: limit) }
         }
-        return onReport == nil
+        return true
     }
 
     // MARK: Outcome
@@ -170,6 +173,7 @@ final class Contender: Sendable {
         guard exitInfo.reason == .timedOut, let ahead = exitInfo.ahead, case .timedOut(let path, _, _) = error else {
             return error
         }
+        // Add the holder to a timeout behind other contenders. Its record takes a request, so the ticket omits it.
         let head = path.appending(unchecked: ahead.head)
         let holder =
             ahead.count > 0 ? Holder(node: head, owner: await Timeout.readOwner(of: head, through: client)) : nil

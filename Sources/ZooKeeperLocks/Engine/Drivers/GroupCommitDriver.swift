@@ -60,6 +60,7 @@ final class GroupCommitDriver: Sendable {
         }
     }
 
+    /// Sends the writes whose calls have not ended, and fails the others.
     private func send(_ group: [Member], in session: Session) {
         var live = group
         var ended = [Member]()
@@ -72,8 +73,10 @@ final class GroupCommitDriver: Sendable {
             sendTransaction(live, in: session)
         } else if let member = live.first {
             send(member, in: session)
-        } else if let next = machine.withLock({ $0.completeRequest() }) {
-            send(next, in: session)
+        } else {
+            // The machine counts this group as a request in flight, so its place passes to the next one.
+            let next = machine.withLock { $0.completeRequest() }
+            if let next { send(next, in: session) }
         }
         for member in ended { member.context.handler(.failure(.withdrawn)) }
     }

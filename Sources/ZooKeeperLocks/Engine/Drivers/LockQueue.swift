@@ -129,15 +129,18 @@ final class LockQueue: Sendable {
         return ticket.firstAttempt != nil && ticket.interruption == .timedOut && !outcome.isGranted
     }
 
+    /// Replaces `ticket` and `outcome` with those of the call's next wait.
     @inline(never) private func waitAgain(
         _ ticket: inout LockTicket, _ outcome: inout LockTicket.Outcome, _ call: CallPlan
     ) async throws(LockError) {
         var call = call.withPlace
         call.collector = ticket.plan.collector
         if case .entered(let contender) = outcome, contender.exitInfo == nil {
+            // The lock was granted, but the client has released it because the task did not collect it in time.
             await contender.release()
             call = call.afterReturnedGrant
         } else if let first = ticket.firstAttempt {
+            // The first attempt has timed out; see `CancellationHistory`.
             await pause(after: first, of: call)
         }
         let previous = ticket
@@ -167,6 +170,7 @@ final class LockQueue: Sendable {
         return ticket
     }
 
+    /// Ends the wait, and returns the lease, or `nil` if the lock was not granted.
     @inline(never) private func endWait(
         of ticket: LockTicket, _ outcome: LockTicket.Outcome, file: String, line: Int
     ) -> Lease? {
@@ -178,10 +182,12 @@ final class LockQueue: Sendable {
         return lease
     }
 
+    /// Records a failed wait for metrics, tracing and the ``CancellationHistory``, and returns the error to throw.
     @inline(never) private func report(_ error: consuming LockError, of ticket: LockTicket) -> LockError {
         let error = ticket.plan.hasObstacle ? ticket.plan.explaining(error) : error
         if let wait = ticket.crowdedWait, Task.isCancelled { recordEnd(of: wait, in: ticket.queues) }
         if case .permitsDisagree = error, configuration.readInitialData != nil {
+            // A semaphore in transition tries again with the number that it found, or else reports the error itself.
             ticket.observed?.discard()
         } else {
             ticket.observed?.ended(with: error, timeout: ticket.plan.timeout)

@@ -17,8 +17,10 @@ extension MachineDriver {
         // for another entry to a silent server.
         guard !isEnded, case .granted = outcome else { return }
         ticket.reservation?.advance(to: .settled)
+        // During a long hold, an exclusive holder may record its predecessor as the last head.
         guard hasWaited, lockQueue.policy.isExclusive else { return }
-        scheduleDeferred(afterIntervals: 4) { [self] in
+        let longHoldIntervals: UInt64 = 4
+        scheduleDeferred(afterIntervals: longHoldIntervals) { [self] in
             for queue in 0..<queueCount { post(.inQueue(queue, .holdBecameLong)) }
         }
     }

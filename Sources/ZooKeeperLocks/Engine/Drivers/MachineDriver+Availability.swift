@@ -30,7 +30,8 @@ extension MachineDriver {
     private func expectsBusyQueue(in session: Session) -> Bool {
         if client.isShuttingDown { return false }
         if configuration.expectsBusyQueue { return true }
-        // The caller expects to be notified of its position, which only a znode has.
+        // The caller expects to be notified of its position, which only a znode has. A shared contender has that handler
+        // whether or not its tasks do.
         guard ticket.onPosition == nil || configuration.turns != nil else { return false }
         let now = Uptime.now
         return session.services.availability.withLock { recent in
@@ -38,6 +39,7 @@ extension MachineDriver {
         }
     }
 
+    /// Reads whether the queues are busy, and enters them unless that rejects the call.
     private func checkAvailability(in session: Session) {
         let initial = AvailabilityCheck(
             paths: paths, policy: lockQueue.policy, acl: configuration.acl, stripes: ticket.queues?.stripes)
@@ -49,6 +51,7 @@ extension MachineDriver {
             switch check.withLock({ check in services.availability.withLock { handle(&check, &$0) } }) {
             case .send(let query): send(query)
             case .reject(let queue, let position) where !client.isShuttingDown: post(.foundBusy(queue: queue, position))
+            // During a shutdown, a rejected call enters too, so that it reports the shutdown and not a busy lock.
             case .reject, .enter: enterQueue(in: session)
             case nil: break
             }
@@ -62,6 +65,7 @@ extension MachineDriver {
                     step { $0.handle(result, of: query, &$1, until: expiry) }
                 }
             }
+            // A listing that kept its place in a backlog would retain all the calls that end meanwhile.
             let listings = session.hasRequestBacklog ? services.firmListings : services.listings
             listings.list(path(ofQueue: queue), in: session, within: client.configuration.requestTimeout) {
                 let listing = try? $0.get().read { self.shareListing(QueueListing($0), in: services) }

@@ -32,6 +32,7 @@ extension MachineDriver {
         while hasWork {
             execute(&actions, change, of: currentEntry)
             hasWork = withCore { core in
+                // Pass the emptied array back to the machine, so that the next event reuses its capacity.
                 if actions.capacity > 0 { swap(&core.machine.actions, &actions) }
                 guard let (event, entry) = core.inbox.popFirst() else {
                     core.isBusy = false
@@ -50,12 +51,16 @@ extension MachineDriver {
         for body in idleHandlers { body() }
     }
 
+    /// Passes one event to the machine, and stores the resulting actions in `actions`.
+    ///
+    /// - Parameter entry: The entry that the event belongs to, or `nil` if the event does not come from an entry.
     private func handle(
         _ event: Machine.Event, _ entry: Entry?, _ core: inout DriverCore<Self>, into actions: inout [Machine.Action]
     ) -> SubscriptionChange {
         // While a session is ending, another thread may already have entered the queue in the next session. Ignore late
         // responses from the old one.
         guard entry == nil || entry === core.entry else { return .unchanged }
+        // Only a grant needs the lease, and none follows the end of the wait.
         let validity = core.hasFinishedWait ? nil : core.entry?.session.leaseValidity
         let isValid = validity?.isValid(at: .now, confirmed: configuration.waitsForConfirmedLease) ?? false
         // A grant has three actions.

@@ -12,11 +12,13 @@ extension MachineDriver {
             case .success(.data(let data, let stat)):
                 guard data.isEmpty else { return handler(.success(data)) }
                 let fail: @Sendable (RequestFailure) -> Void = { handler(.failure($0)) }
-                resolve(initialData, orFail: fail) { [self] data in
-                    session.submit(.set(path, data: data, version: stat.version), deadline: deadline) { [self] result in
-                        guard case .failure(let failure) = result else { return handler(.success(data)) }
+                resolve(initialData, orFail: fail) { [self] newData in
+                    session.submit(.set(path, data: newData, version: stat.version), deadline: deadline) {
+                        [self] writeResult in
+                        guard case .failure(let failure) = writeResult else { return handler(.success(newData)) }
                         if failure.code == .badVersion {
-                            return read(path, orWrite: data, in: session, handler: handler)
+                            // Another client has written first, so its data applies.
+                            return read(path, orWrite: newData, in: session, handler: handler)
                         }
                         fail(failure.requiringPermission("write", on: path))
                     }

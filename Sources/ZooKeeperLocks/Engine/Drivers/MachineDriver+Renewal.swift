@@ -19,8 +19,10 @@ extension MachineDriver {
         switch action {
         case .start(let czxid): renew(queue, czxid: czxid, for: nil, entry)
         case .awaitResult(let czxid, let step):
+            // A call that could share the lock limits its wait for the holders, because they may be waiting for it.
+            let sharingLimit: Uptime? = lockQueue.policy.isExclusive ? nil : .now + holderLimit(entry)
             let waiter = PathRenewalDriver.Waiter(
-                call: entry, sharingLimit: lockQueue.policy.isExclusive ? nil : .now + holderLimit(entry),
+                call: entry, sharingLimit: sharingLimit,
                 onBusy: { post(.blocked($0)) }, completion: { post(.finished(step: step, $0)) })
             renew(queue, czxid: czxid, for: waiter, entry)
             ticket.reservation?.advance(to: .waiting)

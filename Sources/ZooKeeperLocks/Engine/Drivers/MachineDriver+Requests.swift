@@ -27,11 +27,13 @@ extension MachineDriver {
     func record(_ finding: QueueAccess.Finding, in queue: Int, _ entry: Entry) -> Bool {
         switch finding {
         case .createdPath:
+            // One transaction has created the paths of all queues, so record that only once.
             if queue == 0 { recordKeyPathsCreated(entry) }
             return true
         case .contendedKey: entry.services.keys.table.withLock { $0.recordContention(path(ofQueue: queue)) }
         case .sequenceNumbers(let numbers):
-            if numbers.lowerBound != numbers.upperBound { withCore { $0.usedExtraSequenceNumber = true } }
+            let usedExtraNumber = numbers.lowerBound != numbers.upperBound
+            if usedExtraNumber { withCore { $0.usedExtraSequenceNumber = true } }
             return entry.services.fastPaths.recordCreate(
                 sequence: numbers.lowerBound, through: numbers.upperBound, in: path(ofQueue: queue))
         case .nothing: break

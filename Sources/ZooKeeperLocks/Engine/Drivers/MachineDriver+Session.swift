@@ -3,6 +3,8 @@ import _ZooKeeperMutex
 
 /// Enters the queue once in each session, and forwards session events to the machine.
 extension MachineDriver {
+    /// Replaces the contender's entry with one in `session`, and starts the machine there. The session's events are
+    /// buffered until the machine knows of that entry.
     func enterQueue(in session: Session) {
         let entry = SessionEntry(self, session)
         let (previous, previousObserver) = withCore { core in
@@ -11,6 +13,7 @@ extension MachineDriver {
                 core.observer = nil
                 core.bufferedEvents = []
             }
+            // These IDs are valid only in the previous entry's session.
             if core.entry != nil {
                 core.watches = InlineBag()
                 core.listWatches = [:]
@@ -19,19 +22,20 @@ extension MachineDriver {
             return (core.entry, core.observer)
         }
         if let previousObserver { previous?.session.removeObserver(previousObserver) }
-        let (observer, link) = session.observe(delaysShutdown: true) { entry.sessionChanged($0) }
+        let (observer, status) = session.observe(delaysShutdown: true) { entry.sessionChanged($0) }
         let isCurrent = withCore { core in
             if core.entry === entry { core.observer = observer }
             return core.entry === entry
         }
+        // Another thread may have ended the contender or replaced the entry in the meantime.
         guard isCurrent else { return session.removeObserver(observer) }
         let uuid = lockQueue.policy.naming.identifier(entry.services.uuids.withLock { $0.next() })
         post(
             .enter(
-                uuid: uuid, isConnected: link == .connected, expectsEmptyQueue: expectsEmptyQueue(in: entry.services)),
+                uuid: uuid, isConnected: status == .connected, expectsEmptyQueue: expectsEmptyQueue(in: entry.services)),
             of: entry)
         // The session may have ended before the observer was registered.
-        if case .ended(let code) = link { post(.sessionEnded(code), of: entry) }
+        if case .ended(let code) = status { post(.sessionEnded(code), of: entry) }
         while let event = nextBufferedEvent(of: entry) { deliver(event, of: entry) }
     }
 
@@ -108,6 +112,7 @@ extension MachineDriver {
             swap(&deferredWork, &core.deferredWork)
             return (core.contender.take(), core.entry.take(), core.observer.take())
         }
+        // A machine that has ended does not respond to a downgrade that is still in progress, so fail it here.
         if lockQueue.policy.claim == .write { contender?.completeDowngrade(.failure(RequestFailure(.noNode))) }
         contender?.resumeReleaseWaiters()
         // Remove the watches so that they do not accumulate. A predecessor's znode can exist for a long time while many

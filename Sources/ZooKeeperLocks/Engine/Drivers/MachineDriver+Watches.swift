@@ -45,7 +45,8 @@ extension MachineDriver {
                 }
                 entry.post(.inQueue(queue, event))
             }
-        } catch  where outlasts(error) {
+        } catch  where keepsWaiting(despite: error) {
+            // The machine treats this failure as temporary, and tries again.
             entry.post(.inQueue(queue, queueRequest.event(.failure(RequestFailure(.throttled)))))
         } catch {
             entry.post(.inQueue(queue, queueRequest.event(.failure(error))))
@@ -61,7 +62,8 @@ extension MachineDriver {
         guard defersWatch(on: name) else { return setWatch(on: name, queueRequest, in: queue, entry) }
         let isOverloaded =
             entry.services.admission.hasLargeBacklog.load(ordering: .relaxed) || WaitingPlace.areScarce(on: client)
-        scheduleDeferred(afterIntervals: isOverloaded ? 40 : 1) {
+        let intervalsPerSecond: UInt64 = 40
+        scheduleDeferred(afterIntervals: isOverloaded ? intervalsPerSecond : 1) {
             if entry.driver.defersWatch(on: name) { entry.driver.setWatch(on: name, .watch(name), in: queue, entry) }
         }
     }
@@ -73,6 +75,7 @@ extension MachineDriver {
             guard trackWatch(watch, of: entry) else { return }
             // The result must precede any event for the same znode that another thread has queued in the meantime.
             if progress == .set { return prependEvent(.inQueue(queue, queueRequest.event(.success(.done))), of: entry) }
+            // If a request for the shared watch is already pending, its result is posted when it arrives.
             guard progress == .needsRequest else { return }
             let request = queueRequest.request(on: path(ofQueue: queue), .init(acl: configuration.acl), watch: watch)
             entry.session.submit(request, deadline: deadline) { result in
@@ -84,7 +87,7 @@ extension MachineDriver {
                 }
                 entry.post(.inQueue(queue, queueRequest.event(result.map { _ in .done })))
             }
-        } catch  where outlasts(error) && !owns(name) {
+        } catch  where keepsWaiting(despite: error) && !owns(name) {
             poll(name, in: queue, entry)
         } catch {
             entry.post(.inQueue(queue, queueRequest.event(.failure(error))))
@@ -92,7 +95,7 @@ extension MachineDriver {
     }
 
     /// Returns whether the contender keeps waiting although it cannot set a watch, as jobs and elections do.
-    private func outlasts(_ failure: RequestFailure) -> Bool {
+    private func keepsWaiting(despite failure: RequestFailure) -> Bool {
         failure.code == .tooManyWatches && configuration.isLongRunning
     }
 

@@ -31,10 +31,19 @@ extension MultiLockDriver {
         }
     }
 
+    /// Deletes the znodes in one transaction, and tells the fast path which queues that leaves empty.
+    ///
+    /// - Parameters:
+    ///   - recording: For each queue in which the znode is recorded as the last head, the version of the parent.
+    ///   - first: The queues in which the znode was known to be first.
     private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int: Int32], _ first: [Int], _ entry: Entry)
     {
-        let (usedExtra, handoffs) = withCore { ($0.usedExtraSequenceNumber, exchange(&$0.handoffs, with: [])) }
+        let (usedExtra, handoffs) = withCore { core in
+            let handoffs = exchange(&core.handoffs, with: [])
+            return (core.usedExtraSequenceNumber, handoffs)
+        }
         let firstQueues = Set(first)
+        // An entry can use up an extra sequence number only in the queue with the index 0.
         let emptied = nodes.filter { firstQueues.contains($0.queue) }.compactMap { node in
             QueueAccess.emptiesThrough(
                 SequenceNumber(ofName: node.name), usedExtraSequenceNumber: usedExtra && node.queue == 0,
@@ -60,6 +69,7 @@ extension MultiLockDriver {
         for handoff in handoffs { handoff() }
     }
 
+    /// Enters all queues in one transaction.
     private func create(_ prefix: String, _ entry: Entry) {
         if let event = renewalObstacle(entry) {
             unpinPaths()
@@ -93,23 +103,26 @@ extension MultiLockDriver {
         }
         enterDirectly(joint.request, access, entry) { [self, joint, access, protections] result in
             if let queue = joint.contendedQueue(in: result) { _ = record(.contendedKey, in: queue, entry) }
+            // Keep the pins only for an entry that will be repeated.
             if isPinned, !result.wasRejectedTemporarily { unpinPaths() }
             let outcomes = joint.outcomes(of: result).mapError { recordPlaceholderFailure($0) }
             if configuration.keyedParent != nil, let node = try? outcomes.get().first?.node {
                 entry.services.aclAnchors.protect(node, of: lockQueue, in: entry.session)
             }
-            let firsts = (try? outcomes.get())?.enumerated().map { queue, outcome in
+            let isFirstByQueue = (try? outcomes.get())?.enumerated().map { queue, outcome in
                 if !protections.isEmpty { record(outcome, of: protections[queue], in: queue, entry) }
                 return record(
                     QueueAccess.finding(in: .success(outcome), of: access, lockQueue.policy), in: queue, entry)
             }
-            entry.post(.created(outcomes.map { .init($0) }, isFirst: firsts?.contains(false) == false))
+            let isFirstInAll = isFirstByQueue?.allSatisfy { $0 } ?? false
+            entry.post(.created(outcomes.map { .init($0) }, isFirst: isFirstInAll))
         }
     }
 
     /// Creates the paths of all queues concurrently, because a failed transaction reports only the first missing path.
     /// For a striped lock, the parent of the stripes is created first, because its data describes their layout.
     private func createParents(_ step: Int, _ entry: Entry) {
+        // If the paths have already vanished once, each is pinned as soon as it exists.
         let pins = pinsIfPathsVanish(entry)
         let createAll: @Sendable () -> Void = { [self] in
             for (queue, path) in paths.enumerated() {

@@ -63,7 +63,9 @@ final class MultiLockDriver: MachineDriver {
         case .lose(let reason): withCore(\.contender)?.lose(reason)
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
         case .reportExit(.stripeLayoutMismatch(let expected, let found), _, _):
+            // The layout belongs to the parent of the stripes, so the error names that path.
             reportExit(.stripeLayoutMismatch(expected: expected, found: found), nil, stripes?.path ?? paths[0])
+        // If no single queue caused the exit, the error names the first.
         case .reportExit(let reason, let queue, let ahead): reportExit(reason, ahead, paths[queue ?? 0])
         case .awaitSession:
             unpinPaths()

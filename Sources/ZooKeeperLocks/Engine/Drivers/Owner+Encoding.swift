@@ -22,9 +22,13 @@ extension Owner {
     ///
     /// A record is written on every acquire, and `JSONEncoder` would cost more than the rest of the call.
     private static func plainRecord(label: String?, takesTurns: Bool) -> [UInt8]? {
-        guard label?.utf8.allSatisfy({ $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }) ?? true
-        else { return nil }
+        func needsEscape(_ byte: UInt8) -> Bool {
+            let isControlCharacter = byte < UInt8(ascii: " ")
+            return isControlCharacter || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\")
+        }
+        if let label, label.utf8.contains(where: needsEscape) { return nil }
         let time = milliseconds
+        // The digits are written without a sign, so a time before 1970 needs the encoder too.
         guard time >= 0 else { return nil }
         // The field names, the punctuation and the time take at most 64 bytes.
         let capacity = 64 + hostField.count + pidField.count + (label?.utf8.count ?? 0)
@@ -94,7 +98,8 @@ private struct ByteWriter {
     mutating func append(_ text: StaticString) { text.withUTF8Buffer { append($0) } }
 
     mutating func append(digitsOf number: UInt64) {
-        withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 20) { digits in
+        let maximumDigitCount = 20
+        withUnsafeTemporaryAllocation(of: UInt8.self, capacity: maximumDigitCount) { digits in
             var start = digits.count
             var rest = number
             repeat {

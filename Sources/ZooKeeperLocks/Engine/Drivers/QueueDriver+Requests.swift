@@ -41,6 +41,8 @@ extension QueueDriver {
         .init(record: withCore(\.driverState.record), parentData: lockQueue.parentData, acl: configuration.acl)
     }
 
+    /// Creates the contender's znode, either in a group with the session's other writes or directly; see
+    /// ``QueueAccess``.
     private func create(_ prefix: String, _ entry: Entry) {
         if let event = renewalObstacle(entry) { return entry.post(event) }
         let record = Owner.record(
@@ -87,11 +89,15 @@ extension QueueDriver {
             }
         }
         let finding = QueueAccess.finding(in: result, of: access, lockQueue.policy)
+        // An entry that tried to create the key's path has found that it exists. Any other has found it missing.
         if case .contendedKey = finding { withCore { $0.driverState.hasFoundKeyPath = access.createsPath } }
         let isFirst = record(finding, in: 0, entry)
         entry.post(.created(finding.result(from: result), isFirst: isFirst))
     }
 
+    /// Sends the delete of the contender's znode, and then lets a successor in the same session take over.
+    ///
+    /// - Parameter version: The parent's version, if the same transaction records the znode as the last head.
     private func delete(_ name: String, recordingAt version: Int32?, _ entry: Entry) {
         let session = entry.session
         let isAwaited = configuration.awaitsRelease && !takesTurns
@@ -105,6 +111,7 @@ extension QueueDriver {
         if exit.isGrouped, configuration.isSingleUse, withCore({ $0.driverState.hasCreatedPath }) {
             return deleteWithPath(name, entry)
         }
+        // The fast path helps only in a queue that is used again.
         let last = configuration.isSingleUse ? nil : exit.emptiesThrough
         if let last { entry.services.fastPaths.recordDeleteSent(sequence: last, in: path) }
         if exit.isGrouped {
@@ -138,6 +145,7 @@ extension QueueDriver {
     ) {
         var request = queueRequest.request(on: path, contents)
         if case .commit(let operations) = request {
+            // The placeholder keeps the reader's znode visible on servers that replay their log incorrectly.
             request = .commit(ReplayProtection.placeholder(at: operations[0].path) + operations)
         }
         entry.session.submit(request, deadline: deadline) { [self] result in

@@ -9,9 +9,10 @@ extension QueueDriver {
     /// Creates the paths once, without waiting for the responses, unless another contender of the session is doing that.
     func createSingleUsePaths(_ entry: Entry) {
         guard ticket.reservation?.isOnlyCall(for: lockQueue.pathHash) == true,
-            configuration.acl.queueAccessFailure == nil, entry.session.isKnownUsable(configuration.acl),
-            withCore({ !exchange(&$0.driverState.hasRequestedPath, with: true) })
+            configuration.acl.queueAccessFailure == nil, entry.session.isKnownUsable(configuration.acl)
         else { return }
+        let hadRequestedPath = withCore { exchange(&$0.driverState.hasRequestedPath, with: true) }
+        guard !hadRequestedPath else { return }
         expectNewPath(ofQueue: 0)
         if configuration.isWithinRecipe, let parent = path.parent {
             let request = Request.create(parent, data: [], mode: .container, acl: configuration.acl)
@@ -23,13 +24,18 @@ extension QueueDriver {
         }
     }
 
+    /// The position of the path's deletion in the transaction of ``deleteWithPath(_:_:)``.
+    private static let pathDeletionIndex = 1
+
     /// Deletes the contender's znode together with the queue's path, or alone if the path must stay.
     func deleteWithPath(_ name: String, _ entry: Entry) {
         let node = node(name)
         let finish: @Sendable (RequestResult) -> Void = { entry.post(.deleted(name: name, $0.map { _ in })) }
         entry.session.submit(.commit([.delete(node, version: nil), .delete(path, version: 0)]), deadline: deadline) {
             [self] result in
-            guard case .failure(let failure) = result, failure.failedOperation == 1 else { return finish(result) }
+            guard case .failure(let failure) = result, failure.failedOperation == Self.pathDeletionIndex else {
+                return finish(result)
+            }
             entry.session.submit(.delete(node, version: nil), deadline: deadline, handler: finish)
         }
     }

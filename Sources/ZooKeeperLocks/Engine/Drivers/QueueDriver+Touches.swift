@@ -16,6 +16,7 @@ extension QueueDriver {
                     return entry.post(queueRequest.event(.success(.done)))
                 }
                 guard case .success(.data(let data, let stat)) = result else {
+                    // This passes on a failed read, and turns any other response into a failure.
                     return entry.post(queueRequest.event(result.flatMap { _ in .failure(.unexpectedReply) }))
                 }
                 entry.session.submit(.set(node, data: data, version: stat.version), deadline: deadline) {
@@ -36,7 +37,8 @@ extension QueueDriver {
     /// The requests continue even if this contender leaves the queue. They are not combined in a transaction, which
     /// would fail entirely if one of the waiters had just timed out and deleted its znode.
     func touchFollowers(_ names: [String], _ entry: Entry) {
-        guard !entry.services.deniedTouches.withLock({ $0.contains(lockQueue.pathHash, at: .now) }) else { return }
+        let wasDeniedRecently = entry.services.deniedTouches.withLock { $0.contains(lockQueue.pathHash, at: .now) }
+        guard !wasDeniedRecently else { return }
         let recordDenial: @Sendable (RequestResult) -> Void = { [lockQueue] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else { return }
             let expiry = Uptime.now + entry.session.timeout

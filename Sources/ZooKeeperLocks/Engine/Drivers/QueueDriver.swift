@@ -82,6 +82,7 @@ final class QueueDriver: MachineDriver {
         }
         switch consume action {
         case .notifyPosition(let own, let view):
+            // Only a contender that has to wait needs the listings of other waiters.
             receiveSharedListings(as: view.grantCondition == .now ? nil : own.name, entry)
             notifyPosition(own, view, in: path)
         case .grant(let own):

@@ -17,10 +17,12 @@ struct Timeout {
         let isResponding = !client.hasOutage(during: limit)
         var ahead = ahead
         var isBusy = wasBlocked && ahead != nil
+        // A call that the session's other contenders have kept in the client has also found the lock busy.
         if case .contenders(let count) = delay, isResponding, !isBusy {
             ahead = ahead ?? count
             isBusy = true
         }
+        // A lack of room is the cause only if the call never saw the queue.
         if case .noRoom(let failure) = delay, ahead == nil {
             var error = ZooKeeperError.timeout(
                 causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail)
@@ -33,10 +35,11 @@ struct Timeout {
         }
         var timedOut: LockError { .timedOut(path, ahead: ahead, holder: holder) }
         if isBusy, isResponding { return timedOut }
-        // Thousands of calls can expire behind a silent server, and a connection without an obstacle explains nothing.
+        // Other contenders do not explain the timeout, so a backlog or the servers caused it. Thousands of calls can
+        // expire behind a silent server, and a connection without an obstacle explains nothing.
+        let explainsOutage = ahead != nil || client.state != .connected
         return client.behavior.error(
-            forTimeout: cause(
-                in: client, isResponding: isResponding, explains: ahead != nil || client.state != .connected),
+            forTimeout: cause(in: client, isResponding: isResponding, explainsOutage: explainsOutage),
             formerly: timedOut)
     }
 
@@ -81,12 +84,16 @@ struct Timeout {
         ZooKeeperError(.requestTimedOut, operation: operation, path: path, detail: client.explaining(Self.noResponse))
     }
 
-    private func cause(in client: ZooKeeperClient, isResponding: Bool, explains: Bool = true) -> ZooKeeperError {
+    /// Returns the error for a call that got no response in time, because of either the client's backlog or the
+    /// servers.
+    ///
+    /// - Parameter explainsOutage: Whether to add the known reasons why the servers are unavailable.
+    private func cause(in client: ZooKeeperClient, isResponding: Bool, explainsOutage: Bool = true) -> ZooKeeperError {
         let isBacklog = isResponding && hasBacklog(in: client)
         let detail: String =
             if isBacklog {
                 Self.backlogDetail
-            } else if explains {
+            } else if explainsOutage {
                 client.explaining(Self.noResponse) + Self.outageRemedy
             } else {
                 Self.silenceDetail
