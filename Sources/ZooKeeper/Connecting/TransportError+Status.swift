@@ -66,7 +66,8 @@ extension TransportError {
             case ProtocolStatus.dataInconsistency, ProtocolStatus.marshallingError, ProtocolStatus.newConfigNoQuorum,
                 ProtocolStatus.reconfigInProgress, ProtocolStatus.sslConnectionError:
                 (.server(status), false)
-            // The codes from `apiError` downwards are rejections. Those above it are system errors, with any outcome.
+            // Any other code from `apiError` downwards is a rejection. One above it is a system error, with any
+            // outcome.
             default: (.server(status), status > ProtocolStatus.apiError)
             }
         self.init(code: code, mayBeExecuted: mayBeExecuted)

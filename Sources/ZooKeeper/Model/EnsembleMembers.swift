@@ -20,7 +20,8 @@ struct EnsembleMembers {
     }
 
     /// Returns the client addresses in a line such as `server.1=zk1:2888:3888:participant;0.0.0.0:2181`. The part after
-    /// the semicolon may be absent or only a port. If it names no host, the hosts before it are used.
+    /// the semicolon may be absent or only a port. If it has no host or a wildcard address, the hosts before the
+    /// semicolon are used.
     private func servers(of line: Substring) -> [ConnectString.Server] {
         let fields = line.drop { $0 != "=" }.dropFirst().split(separator: ";", omittingEmptySubsequences: false)
         let client = fields.dropFirst().first.flatMap { Self.server($0.contains(":") ? "\($0)" : "0.0.0.0:\($0)") }

@@ -64,7 +64,7 @@ package final class LockedSessionFile: Sendable {
         guard descriptor >= 0 else { throw .systemCall("open") }
         var status = stat()
         let isRegular = fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
-        // From here on, `file` closes the descriptor on every exit, so it must outlive each use of the descriptor.
+        // `file` closes the descriptor when it is released, so it must outlive each use of the descriptor.
         let file = LockedSessionFile(descriptor, place: "\(boot) \(status.st_dev) \(status.st_ino)")
         guard isRegular, !isForClient || status.st_uid == geteuid() else {
             throw Failure(description: "it is not a regular file of this user; choose another path")

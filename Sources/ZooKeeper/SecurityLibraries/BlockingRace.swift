@@ -47,7 +47,7 @@ struct BlockingRace {
     }
 
     /// Returns the index of a pending attempt that has succeeded or failed. Returns `nil` if none has done so when the
-    /// next address is due or `deadline` has passed.
+    /// next address is due, `deadline` has passed or a signal interrupts the wait.
     private func waitForAttempt(until deadline: Uptime) -> Int? {
         var entries = pending.map { pollfd(fd: $0.socket.descriptor, events: Int16(POLLOUT), revents: 0) }
         let wait = max(.zero, untried.isEmpty ? deadline - .now : min(delay, deadline - .now))

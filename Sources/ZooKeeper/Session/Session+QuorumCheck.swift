@@ -12,8 +12,8 @@ extension Session {
     /// Further concurrent checks are a burst themselves, and must not delay the holders' heartbeats.
     fileprivate static let maximumPassingChecks: Int = 1000
 
-    /// Commits a transaction that only checks the chroot. If the session has a backlog, the transaction is sent as a
-    /// heartbeat, which passes the parked requests.
+    /// Commits a transaction that only checks the chroot. If the session has a backlog, up to ``maximumPassingChecks``
+    /// concurrent checks are sent as heartbeats, which pass the parked requests.
     func checkQuorum(by deadline: ContinuousClock.Instant) async -> RequestResult {
         while .now < deadline, !Task.isCancelled {
             let (route, epoch) = core.withLock { ($0.routeCheck(), $0.epoch) }

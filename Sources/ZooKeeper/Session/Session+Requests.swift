@@ -60,7 +60,7 @@ extension Session {
     ) -> Submission {
         armSweep(details.deadline.due, &core)
         core.silence.expectResponse(at: details.start)
-        // A new request can only increase the size, so skip the check if the threshold has been crossed already.
+        // Report only an increase here. A decrease waits for the next renewal of the lease, which saves system calls.
         if !core.mayFillWindow { reportPendingSize(&core) }
         if details.isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request, owner))

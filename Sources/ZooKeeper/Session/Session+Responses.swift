@@ -25,7 +25,7 @@ extension Session {
 
         let toDeliver = core.withLock { core -> RequestTable.Details? in
             let removed = core.requests.remove(id, completion: &completion)
-            // A response makes room for parked requests, and arrives on the only thread that may send them.
+            // A response makes room for parked requests, and arrives on the only thread that may call `sendParked(_:)`.
             resumesSending = core.requests.backlog.canResume && isFromServer && core.hasUsableConnection
             // A rejection also ends the silence if it leaves no request that a server could respond to.
             if isFromServer || (isRejectedByTransport && core.requests.count == 0) { core.recordResponse(at: now) }

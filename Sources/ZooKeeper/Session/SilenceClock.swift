@@ -31,7 +31,7 @@ struct SilenceClock: Sendable {
     }
 
     /// Ends the current silence, and records an outage if that silence was long or the connection was lost. The wait
-    /// for the first connection is not an outage.
+    /// for the client's first connection is not recorded as an outage.
     ///
     /// - Parameter pending: The number of requests that still await a response.
     mutating func recordResponse(at now: Uptime, pending: Int) {

@@ -7,13 +7,13 @@ protocol BodyGrant: Sendable {
         -> sending R
 }
 
-/// Reports that no work has begun, because the client gave the grant back when its task did not run in time. This error
-/// never reaches the application.
+/// Reports that no work has begun, because the client released the grant when its task did not collect it in time. This
+/// error never reaches the application.
 struct ReturnedGrant: Error {}
 private struct Unavailable: Error {}
 
 extension ZooKeeperClient {
-    /// Acquires a lock and runs `body` under it. If the body does not start in time, the client gives the grant back, and
+    /// Acquires a lock and runs `body` under it. If the body does not start in time, the client releases the lock, and
     /// this method waits for another.
     ///
     /// It is inlined, because each waiting call would keep its async frame.

@@ -92,7 +92,7 @@ extension BodyRunner {
 
                     if !preparesWork {
                         let isCollected = collect()
-                        // The client has given the grant back if this task did not start in time.
+                        // The client has released the lock if this task did not start in time.
                         guard isCollected else { throw ReturnedGrant() }
                     }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
@@ -137,16 +137,16 @@ extension BodyRunner {
             removeStopHandler(stop)
 
             // A body that prepares its work can end without calling `beginWork()`, which would collect the grant.
-            var isGivenBack = false
-            if preparesWork { isGivenBack = !collect() }
+            var isReturned = false
+            if preparesWork { isReturned = !collect() }
             if let span {
-                let hasWorkFailed = progress.hasBegun && !isGivenBack && bodyError?.isCancellation == false
+                let hasWorkFailed = progress.hasBegun && !isReturned && bodyError?.isCancellation == false
                 span.end(hasWorkFailed ? bodyError : progress.lost)
             }
             await release(after: BodyEnd(hasBegun: progress.hasBegun, hasResult: progress.result != nil))
             scope?.leaveEnclosingScope()
 
-            if isGivenBack, progress.result == nil { throw ReturnedGrant() }
+            if isReturned, progress.result == nil { throw ReturnedGrant() }
             if let error = bodyError {
                 guard progress.hasBegun else { throw error }
                 throw client.behavior.error(

@@ -18,7 +18,7 @@ private enum CollectionTimeout {
     case alreadyCollected
     case postponed
     /// `wasHeld` is `false` if the resource had already been lost or released.
-    case givenBack(wasHeld: Bool)
+    case returned(wasHeld: Bool)
 }
 
 /// The client's threads keep a session alive even if all tasks hang. A grant that does not reach the application is
@@ -50,8 +50,8 @@ extension HeldResource {
     /// Restarts that time, because the call's task is running and about to wait for the servers.
     func postponeCollection() { withHoldState { $0.lastRequest = .now } }
 
-    /// Passes the grant to the task that waited for it, and returns `false` if the client has given it back. If the call
-    /// has a body, the time limit still applies, because only the start of that body collects the grant.
+    /// Passes the grant to the task that waited for it, and returns `false` if the client has already released it. If
+    /// the call has a body, the time limit still applies, because only the start of that body collects the grant.
     func receive(for collector: CallPlan.Collector?) -> Bool {
         let bodyWillCollect = collector == .body && !isReturned
         if bodyWillCollect { return true }
@@ -60,7 +60,8 @@ extension HeldResource {
 
     /// Records that the grant has reached its task, and cancels the time limit for that.
     ///
-    /// - Returns: `false` if the client has already given the grant back, in which case the call must wait again.
+    /// - Returns: `false` if the client has already released the uncollected grant, in which case the call must wait
+    ///   again.
     func collect() -> Bool {
         let previous = withHoldState { state in
             // Clear the session, so that only the first call records below that the task has resumed.
@@ -82,7 +83,7 @@ extension HeldResource {
 
     var isReturned: Bool { withHoldState { $0.collection.isReturned } }
 
-    /// Gives back a grant that no task has collected in time, so that a hung task does not block other contenders.
+    /// Releases a grant that no task has collected in time, so that a hung task does not block other contenders.
     private func returnGrant(in session: Session, hadShortLimit: Bool) {
         let timeout = session.timeout
         let isResponding = client.isServerResponding
@@ -101,10 +102,10 @@ extension HeldResource {
 
             state.collection = .returned(session)
             session.services.returnedGrants.withLock { $0.recordReturn(hadShortLimit: hadShortLimit, at: .now) }
-            return .givenBack(wasHeld: state.loss == nil && !state.isReleased)
+            return .returned(wasHeld: state.loss == nil && !state.isReleased)
         }
 
-        guard case .givenBack(let wasHeld) = outcome else { return }
+        guard case .returned(let wasHeld) = outcome else { return }
         releaseUncollected()
         guard wasHeld else { return }
         client.reportLimited(

@@ -84,7 +84,7 @@ extension Lease {
         monitor.cancel()
         if let (observer, _) = registration { session?.removeObserver(observer) }
         return result.mapError { error in
-            // The write is interrupted only when the session or the client ends, so report that as a loss.
+            // The write is interrupted only by the end of the session or by a shutdown, so report that as a loss.
             guard error.isCancellation || error.category == .shuttingDown else { return error }
             let reason = currentLoss() ?? (client.state == .closed ? .clientClosed : .sessionExpired)
             return .lost(path, reason, token: fencingToken)

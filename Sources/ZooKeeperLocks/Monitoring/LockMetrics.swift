@@ -69,8 +69,8 @@ final class MetricsRegistry: Sendable {
         totals = LockTotals(backend)
     }
 
-    /// Returns the metrics for a name, or the recipe's shared ones once the limit on names is reached. Elections and
-    /// jobs, which are long-running, have a limit of their own.
+    /// Returns the metrics for a name. Once the limit on names is reached, a new name gets the recipe's shared metrics.
+    /// Elections and jobs, which are long-running, share a separate limit.
     fileprivate func metrics(of recipe: RecipeKind, named name: String, logger: Logger) -> LockMetrics {
         state.withLock { state in
             var key = Key(recipe: recipe, name: name)

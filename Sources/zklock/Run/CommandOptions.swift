@@ -103,7 +103,8 @@ struct CommandOptions: ParsableArguments {
 
     func plan(_ connection: ConnectionOptions) throws -> RunPlan {
         let killAfter = killAfter ?? Self.defaultKillAfter
-        // --kill-after is limited to a fifth of the session timeout, so raise the default timeout until it fits.
+        // --kill-after is limited to a fifth of the session timeout, so raise the default timeout to six times
+        // --kill-after, which is more than that limit requires.
         let sessionTimeout = max(ConnectionOptions.defaultSessionTimeout, killAfter * 6)
         let reporter = if quiet { StatusReporter(.silent) } else { StatusReporter(verbose ? .verbose : .normal) }
         var configuration = try connection.configuration(

@@ -179,7 +179,8 @@ extension LockedRun {
         if let interruption { return RunOutcome(signal: interruption) }
         guard case LockError.timedOut(let path, let ahead, let holder) = error else {
             reporter.error(Remedy.message(for: error))
-            // A timeout can also be reported as its cause, such as a lost connection.
+            // A timeout can also be reported as a session error, for example if no server responded or the servers
+            // throttled the requests.
             guard (error as? LockError)?.isTimeout == true else { return RunOutcome(.failed) }
             hasTimedOut = true
             // It does not show that another client holds the lock, so it must not count as success.

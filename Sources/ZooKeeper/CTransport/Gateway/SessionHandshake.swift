@@ -10,7 +10,8 @@ struct SessionHandshake {
     let outer: StreamSocket
     let inner: StreamSocket
     let deadline: Uptime
-    /// Called with the new stage when it changes, and with `nil` when the server has sent data.
+    /// Called with the new stage when it changes, and with `nil` when the server has sent data or completed another
+    /// handshake during the wait for this one.
     let onProgress: (ConnectionPolicy.Stage?) -> Void
 
     /// Blocks until the connection is ready to be relayed.

@@ -75,7 +75,8 @@ struct FailoverPolicy: Sendable {
         }
     }
 
-    /// Opens a probe once the silence has lasted for one step, or up to 1/5 less because of the jitter.
+    /// Opens a probe once the silence has lasted for one step, or up to 1/5 less because of the jitter. An earlier
+    /// probe or a recent move can postpone it.
     private mutating func openProbeIfDue(at now: Uptime, during silence: Session.Silence) -> Action {
         var due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
         // A large response on a slow link stalls every connection. Unless a holder is at risk, let the retry finish.

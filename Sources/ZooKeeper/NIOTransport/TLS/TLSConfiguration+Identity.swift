@@ -36,8 +36,8 @@ extension TLSConfiguration {
         return own
     }
 
-    /// Throws if the client's certificate has a weak key or signature. Returns `nil` if it cannot be decoded for
-    /// another reason, because BoringSSL may still be able to present it.
+    /// Throws if the client's certificate has a weak RSA key, or has a weak signature and is not self-issued. Returns
+    /// `nil` if it cannot be decoded for another reason, because BoringSSL may still be able to present it.
     private static func decodeUnlessWeak(_ encoded: EncodedCertificate?, in file: CertificateFile)
         throws(ConnectionFailure) -> Certificate?
     {

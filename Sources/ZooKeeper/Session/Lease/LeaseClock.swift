@@ -89,7 +89,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         var lifetime: Duration
 
         init(_ timeout: Duration, _ configuration: Configuration, _ injectedBugs: InjectedBugs) {
-            // Servers allow no session timeout below two ticks.
+            // This assumes a session timeout of at least two ticks, which is the servers' default minimum.
             let longestHalfTick = timeout / 4
             let halfTick = configuration.tick.map { $0 / 2 } ?? longestHalfTick
             relayAllowance = injectedBugs.assumesInstantRelay ? .zero : min(halfTick, longestHalfTick)

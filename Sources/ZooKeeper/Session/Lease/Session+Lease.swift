@@ -198,7 +198,7 @@ extension Session {
     }
 
     /// Schedules the next renewal, unless the heartbeat has failed at the check of one of its znodes. That znode has
-    /// been deleted or is unreadable, and the heartbeat is repeated without it.
+    /// been deleted or is unreadable, and the heartbeat is repeated without it if any znode is still monitored.
     private func handleHeartbeatResult(_ monitored: [(id: MonitoredNodeID, node: NodePath)], _ result: RequestResult) {
         var rest = monitored
         let (deleted, shouldRetry) = core.withLock { core -> (deleted: MonitoredNode?, shouldRetry: Bool) in

@@ -39,7 +39,8 @@ extension JobControl {
         return run
     }
 
-    /// Stores the stop in the running attempt, and returns that attempt, or `nil` if no run is in progress.
+    /// Stores the stop in the running attempt, and returns that attempt. Returns `nil` if no run is in progress, or if
+    /// another period's run has begun since the first try.
     private func submit(_ stop: JobRecord.Stop) async throws(ZooKeeperError) -> JobRecord? {
         // Until a write is confirmed, this is the attempt for which the stop was last sent.
         var stopped: JobRecord?

@@ -46,7 +46,8 @@ struct PathReplacement: Sendable {
         }
     }
 
-    /// Commits the transaction, and retries until it succeeds, a lease is lost, or the call is cancelled or times out.
+    /// Commits the transaction. It retries after a conflict or a temporary error, until a lease is lost or the call is
+    /// cancelled or times out.
     private func commit(_ plan: CallPlan) async throws(LockError) {
         var raisesVersion = true
         while true {

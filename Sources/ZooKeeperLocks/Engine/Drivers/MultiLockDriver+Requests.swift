@@ -31,7 +31,8 @@ extension MultiLockDriver {
         }
     }
 
-    /// Deletes the znodes in one transaction, and tells the fast path which queues that leaves empty.
+    /// Deletes the znodes in one transaction. For each queue in which the znode was first, tells the fast path up to
+    /// which sequence number that queue is empty.
     ///
     /// - Parameters:
     ///   - recording: For each queue in which the znode is recorded as the last head, the version of the parent.
@@ -43,7 +44,8 @@ extension MultiLockDriver {
             return (core.usedExtraSequenceNumber, handoffs)
         }
         let firstQueues = Set(first)
-        // An entry can use up an extra sequence number only in the queue with the index 0.
+        // A transaction reports an extra sequence number only for its first entry, which is in the queue with the index
+        // 0.
         let emptied = nodes.filter { firstQueues.contains($0.queue) }.compactMap { node in
             QueueAccess.emptiesThrough(
                 SequenceNumber(ofName: node.name), usedExtraSequenceNumber: usedExtra && node.queue == 0,

@@ -17,7 +17,7 @@ struct Timeout {
         let isResponding = !client.hasOutage(during: limit)
         var ahead = ahead
         var isBusy = wasBlocked && ahead != nil
-        // A call that the session's other contenders have kept in the client has also found the lock busy.
+        // A call that has waited behind other contenders or tasks of this client has also found the lock busy.
         if case .contenders(let count) = delay, isResponding, !isBusy {
             ahead = ahead ?? count
             isBusy = true

@@ -40,7 +40,7 @@ struct ContenderName: Hashable, Sendable {
     private static func parse(_ text: Text) -> (claim: Claim, number: Int32)? {
         let isProtected = has(protectedPrefix, at: 0, text)
         let start = isProtected ? protectedPrefix.count : 0
-        // Only kazoo omits the prefix, and its identifier has 32 digits without hyphens.
+        // Only names in kazoo's format omit the prefix, and their identifier has 32 hexadecimal digits without hyphens.
         guard let length = identifierLength(at: start, text), isProtected || length == 32,
             let (claim, end) = claim(at: start + length, isProtected, text),
             let number = number(from: end, text)
@@ -51,7 +51,7 @@ struct ContenderName: Hashable, Sendable {
     /// Returns the length of the identifier, which is 36 for a UUID with hyphens and 32 for one without. Returns `nil`
     /// if there is no valid identifier.
     private static func identifierLength(at start: Int, _ text: Text) -> Int? {
-        // A marker and ten digits follow the identifier in every name, so even one without hyphens is longer than this.
+        // A marker and ten digits follow the identifier, so more than 36 bytes remain even if it has no hyphens.
         guard text.count > start + 36 else { return nil }
         let bytes = UnsafeRawBufferPointer(text)
         /// Counts the hexadecimal digits among eight characters.

@@ -163,7 +163,7 @@ public struct BatchClaim: Sendable {
         }
         let isReceived = batch.receive(for: plan.collector)
         if isReceived { return batch }
-        // The client gave the batch back because this task did not run in time. The second attempt keeps its batch.
+        // The client released the batch because this task did not run in time. The second attempt keeps its batch.
         return try await claim(ids, upTo: count, plan.afterReturnedGrant, file: file, line: line)
     }
 
@@ -224,7 +224,7 @@ public struct BatchClaim: Sendable {
         switch await run.run() {
         case .failure(let failure): return .failure(failure)
         case .success(let batch):
-            // The client gives a batch back (`isReturned`) if this task does not run in time. That still counts as a
+            // The client releases a batch (`isReturned`) if this task does not run in time. That still counts as a
             // success here, because the caller notices it and claims again.
             if let failure = await batch.confirm(by: deadline), !batch.isReturned {
                 await batch.releaseUnused()

@@ -126,9 +126,9 @@ final class ClaimRun: RequestOwner {
                     previousOwner: $0.previous), $0.paths)
         }
         let batch = ClaimedBatch(recipe, claimed, session, label: label, file: origin.file, line: origin.line)
-        // A call gives back at most one batch that its task does not collect in time.
-        let mayGiveBack = recipe.collector != nil
-        if mayGiveBack, !batch.isEmpty { batch.awaitCollection(in: session) }
+        // If its task does not collect a batch in time, the client releases that batch, but only once for each call.
+        let mayReturnGrant = recipe.collector != nil
+        if mayReturnGrant, !batch.isEmpty { batch.awaitCollection(in: session) }
         core.withLock { $0.batch = batch }
     }
 

@@ -90,7 +90,8 @@ struct ResultRemoval: Sendable {
             if let denial = firstDenial.current { throw denial }
             return count
         }
-        // Without a count, the body has not run, because another removal is already making room in a full quota.
+        // Without a count, the body has not run: the quota is full, and the parent is missing or another removal may be
+        // running.
         return removedCount ?? 0
     }
 

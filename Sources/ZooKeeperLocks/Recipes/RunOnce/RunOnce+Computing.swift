@@ -12,8 +12,8 @@ extension RunOnce {
     /// The maximum length of a shared error description, in UTF-8 bytes.
     private static let maximumDescriptionLength = 4096
 
-    /// Runs the lease's body. Returns `nil` if the caller must wait again, because the lock was lost or given back
-    /// before the computation began.
+    /// Runs the lease's body. Returns `nil` if the caller must wait again, because the lock was lost before the
+    /// computation began, or released because the task did not collect it in time.
     func run(
         _ compute: (Lease) async throws -> [UInt8], _ call: Call, _ plan: CallPlan, holding lease: Lease,
         isolation: isolated (any Actor)?
@@ -38,8 +38,8 @@ extension RunOnce {
         } catch is ReturnedGrant {
             return nil
         } catch LockError.lost where result != nil {
-            // The lease was lost just after the result was read or stored. Other callers receive that result, so this
-            // one does too.
+            // The lease was lost only after the call had its result, which other callers may already have received.
+            // Return it.
         } catch LockError.lost(_, let reason, _) where !hasBegun && reason != .heldTooLong {
             // No work has begun, so the caller can wait again. `heldTooLong` is thrown instead, because a `maximumHold`
             // that is too short for the first reads would end every further attempt too.

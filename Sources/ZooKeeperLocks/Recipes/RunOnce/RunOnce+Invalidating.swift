@@ -35,8 +35,9 @@ extension RunOnce {
             let snapshot = try await readResultForWriting()
             // An earlier attempt wrote this record, but its response was lost.
             if snapshot.record?.run == run { return }
-            // Since the first read, other writes have removed the old result and overtaken any computation that was in
-            // progress. Another invalidation would only discard newer work.
+            // Writes since the first read, which can include an earlier attempt of this call, have removed the old
+            // result and overtaken any computation that was in progress. Another invalidation would only discard newer
+            // work.
             if let baseline, snapshot.isIndependent(of: baseline) { return }
             baseline = baseline ?? snapshot
             do throws(ZooKeeperError) {

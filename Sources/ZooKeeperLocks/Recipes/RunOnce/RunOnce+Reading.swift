@@ -67,11 +67,11 @@ extension RunOnce {
             default: throw error
             }
         }
-        // This client cannot read the server time, so it uses the local wall clock. A timestamp in the future leaves
-        // the age unknown, which counts as expired.
+        // This client cannot read the server time, so it uses the local wall clock. A timestamp more than the tolerance
+        // in the future leaves the age unknown, which counts as expired.
         let age = Owner.milliseconds - write.time
-        let isInFuture = age < -ServerClock.tolerance
-        return isInFuture || .milliseconds(age) >= duration
+        let isTooFarInFuture = age < -ServerClock.tolerance
+        return isTooFarInFuture || .milliseconds(age) >= duration
     }
 
     /// Reads the server time. Retries until the request timeout while the server is busy or not ready.

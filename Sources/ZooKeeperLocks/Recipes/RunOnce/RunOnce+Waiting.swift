@@ -46,7 +46,8 @@ extension RunOnce {
                 switch event {
                 case .result(let decision?) where firstOutcome == nil: firstOutcome = .success(.resolved(decision))
                 case .lock(let lease) where firstOutcome == nil: firstOutcome = lease.map { .lockAcquired($0) }
-                // The lock was granted, but the result arrived first. The client may already have given the grant back.
+                // The lock was granted, but the result arrived first. The client may already have released the
+                // uncollected grant.
                 case .lock(.success(let lease)):
                     let needsRelease = lease.collect()
                     if needsRelease { await lease.release() }

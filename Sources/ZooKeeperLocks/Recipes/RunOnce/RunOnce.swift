@@ -223,10 +223,11 @@ public struct RunOnce: Sendable {
                 // A holder no longer counts as waiting.
                 place.take()?.leave()
                 if let value = try await run(compute, call, plan, holding: lease, isolation: isolation) { return value }
-                // The lock was lost or given back before the computation began, so wait again. A call gives back at
-                // most one grant, and a plan without a collector records that it has done so, here or in the queue.
-                let hasGivenBackGrant = lease.holder.isReturned || lease.contender.ticket.plan.collector == nil
-                if hasGivenBackGrant { planWithoutPlace.collector = nil }
+                // The lock was lost before the computation began, or released because this task did not collect it in
+                // time, so wait again. That release happens at most once for each call, and a plan without a collector
+                // records that it has happened, here or in the queue.
+                let hasReturnedGrant = lease.holder.isReturned || lease.contender.ticket.plan.collector == nil
+                if hasReturnedGrant { planWithoutPlace.collector = nil }
                 plan = planWithoutPlace
                 // After the deadline, one more try finds out what the obstacle is.
                 if plan.hasExpired {

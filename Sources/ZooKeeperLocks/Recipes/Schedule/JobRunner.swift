@@ -214,7 +214,8 @@ struct JobRunner {
                     .error, "a scheduled job was skipped because of a wrong clock", ["zookeeper.error": "\(error)"])
                 return policy.recordWrongClock(at: now)
             }
-            // One of the job's znodes has changed since the read, so decide again.
+            // One of the job's znodes has changed since the read, so decide again. If the lock was lost instead, the
+            // next read throws.
             guard let attempt else { continue }
             if publishes { timetables.recordPublished(timetable) }
             return try await run(attempt, in: period, holding: lease, body)
@@ -241,7 +242,8 @@ struct JobRunner {
             if isBeforeEndOfBody { running?.cancel() }
         }
         var failure: String? = nil
-        var isInstanceStopping: Bool = false
+        // Whether the attempt failed because its instance is stopping, or because an operator's stop cancelled it.
+        var isCancelled: Bool = false
         do {
             try lease.checkHeld()
             try await body(Date(milliseconds: period.start), lease)
@@ -254,7 +256,7 @@ struct JobRunner {
         } catch {
             let loss = lease.currentLoss()
             failure = "\(loss.map { LockError.lost(job.path, $0, token: lease.fencingToken) } ?? error)"
-            isInstanceStopping = loss.map { $0 == .clientClosed } ?? isStopping
+            isCancelled = loss.map { $0 == .clientClosed } ?? isStopping
         }
         firstEvent.resolve(.bodyEnded)
         stopObserver.cancel()
@@ -268,14 +270,14 @@ struct JobRunner {
                 .notice, "a run of a scheduled job was \(summary.sanitized)",
                 ["zookeeper.job.period": "\(period.start.timestamp)"])
         } else if let failure {
-            reporter.reportFailure(failure, of: attempt.record, isCancelled: isInstanceStopping)
+            reporter.reportFailure(failure, of: attempt.record, isCancelled: isCancelled)
             // A requested run is never retried.
             if attempt.record.request == nil { policy.recordFailure(of: attempt.record, in: period, at: now) }
         }
         // Without a custom clock, the ledger measures the duration on the monotonic one.
         let duration = job.options.clock.map { _ in Duration.milliseconds(max(0, now - attempt.record.started)) }
         try await job.ledger.finish(
-            attempt, failure: failure, isCancelled: isInstanceStopping, after: duration, holding: lease)
+            attempt, failure: failure, isCancelled: isCancelled, after: duration, holding: lease)
         // A requested run that ends its period can change the job's record, which the other instances do not watch.
         let endsPeriod = failure == nil || isStoppedByOperator
         if attempt.record.request != nil, endsPeriod { await wakeInstances() }

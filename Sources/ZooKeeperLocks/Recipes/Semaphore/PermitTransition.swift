@@ -70,11 +70,12 @@ final class PermitTransition: Sendable {
                     let isReceived = lease.holder.receive(for: plan.collector)
                     if isReceived { return lease }
                 }
-                // The reserve is missing, or the lease was lost or given back, so start again. A call gives back at
-                // most one grant, and a plan without a collector records that it has done so, here or in the queue.
+                // The reserve is missing, or the lease was lost, or it was released because this task did not collect
+                // it in time, so start again. That release happens at most once for each call, and a plan without a
+                // collector records that it has happened, here or in the queue.
                 let isCollected = lease.collect()
-                let hasGivenBackGrant = !isCollected || lease.contender.ticket.plan.collector == nil
-                if hasGivenBackGrant { plan = plan.afterReturnedGrant }
+                let hasReturnedGrant = !isCollected || lease.contender.ticket.plan.collector == nil
+                if hasReturnedGrant { plan = plan.afterReturnedGrant }
                 state.withLock { $0.reserve = nil }
                 await lease.release()
             } catch {
@@ -159,10 +160,10 @@ final class PermitTransition: Sendable {
             }
             return exists && lease.isHeld
         } catch {
-            // The caller has never received a lease that was given back or lost, so rejoin the queue instead of
-            // throwing.
-            let wasGivenBack = !lease.collect()
-            if wasGivenBack { return false }
+            // The caller has never received a lease that was lost or released before its collection, so rejoin the
+            // queue instead of throwing.
+            let wasUncollected = !lease.collect()
+            if wasUncollected { return false }
             if case .lost = error { return false }
             await lease.release()
             throw error

@@ -14,16 +14,16 @@ extension CertificateFile {
     func certificates(password: String) throws(ConnectionFailure) -> [EncodedCertificate] {
         try rejectJavaKeyStore()
         let labelled = try PKCS12Store(self, password: password)?.certificates ?? pemBlocks(labelled: "CERTIFICATE")
-        let isPlainDER = labelled.isEmpty
-        let encodings = isPlainDER ? ASN1Node.all(in: bytes).map({ Array($0.encodedBytes) }) : labelled
+        let hasNoLabels = labelled.isEmpty
+        let encodings = hasNoLabels ? ASN1Node.all(in: bytes).map({ Array($0.encodedBytes) }) : labelled
         var certificates: [EncodedCertificate] = []
         for encoding in encodings {
             if let certificate = EncodedCertificate(encoding) {
                 certificates.append(certificate)
                 continue
             }
-            // A DER file has no labels, so this structure may be something other than a certificate.
-            if isPlainDER { continue }
+            // Without a label, this structure may be something other than a certificate.
+            if hasNoLabels { continue }
             // A certificate that BoringSSL can decode is only not strict DER, and is skipped.
             let isDamaged = encoding.isEmpty || (try? NIOSSLCertificate(bytes: encoding, format: .der)) == nil
             if isDamaged { throw failure("a certificate in it is damaged or incomplete") }

@@ -23,7 +23,8 @@ struct PasswordCipher {
     private let deriveKey: (_ password: [UInt8]) throws -> SymmetricKey
     private let initializationVector: [UInt8]
 
-    /// Returns `nil` unless `algorithm` is PBES2 with AES, and with PBKDF2 or scrypt within the supported limits.
+    /// Returns `nil` unless `algorithm` is PBES2 with AES, and with PBKDF2 or scrypt whose rounds and parallelism are
+    /// within the limits. Only `decrypt` enforces the memory limit.
     init?(_ algorithm: ASN1Node) {
         let pbes2: ASN1ObjectIdentifier = "1.2.840.113549.1.5.13"
         let pbkdf2: ASN1ObjectIdentifier = "1.2.840.113549.1.5.12"

@@ -31,7 +31,7 @@ struct SystemAuthorities: Equatable, Sendable {
         }
         file = files.first(where: FileManager.default.isReadableFile).flatMap(Self.read)
         directories = directoryList.split(separator: ":").map(String.init)
-        // With the suffix, a symbolic link yields the date of its directory instead of its own.
+        // With the suffix "/.", a symbolic link yields the date of its target instead of its own.
         modificationDates = directories.map {
             (try? FileManager.default.attributesOfItem(atPath: $0 + "/."))?[.modificationDate] as? Date
         }

@@ -55,7 +55,7 @@ extension GeneralName {
         return Match(isSameFamily && maskedDifferences.allSatisfy { $0 == 0 })
     }
 
-    /// - Parameter base: Either `host` or `@host`, which allow every user, or `user@host`.
+    /// - Parameter base: Either `host`, `@host` or `.domain`, which allow every user, or `user@host`.
     private static func match(email: String, _ base: String) -> Match {
         let emailParts = split(email, at: "@")
         let baseParts = split(base, at: "@")

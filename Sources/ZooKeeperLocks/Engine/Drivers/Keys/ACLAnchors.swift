@@ -20,7 +20,7 @@ final class ACLAnchors: Sendable {
         let credentialCount: Int
     }
 
-    private enum Registration { case added, alreadyProtected, overLimit }
+    private enum Registration { case added, alreadyAttempted, overLimit }
 
     private final class Warning: Sendable { let isLogged: Promise<Void> = Promise() }
 
@@ -44,10 +44,10 @@ final class ACLAnchors: Sendable {
         let registration = protected.withLock { keys -> Registration in
             guard keys.count < Self.maximumACLs || keys.contains(key) else { return .overLimit }
             let (isNew, _) = keys.insert(key)
-            return isNew ? .added : .alreadyProtected
+            return isNew ? .added : .alreadyAttempted
         }
         switch registration {
-        case .alreadyProtected: return
+        case .alreadyAttempted: return
         case .overLimit: return Self.warn(parent, "the session uses more than \(Self.maximumACLs) ACLs", client)
         case .added: break
         }

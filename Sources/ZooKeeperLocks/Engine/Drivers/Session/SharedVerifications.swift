@@ -42,7 +42,7 @@ final class SharedVerifications: Sendable {
     }
 
     /// Sends one transaction for as many waiting verifications as the limits allow, and for at least one. It has the
-    /// latest of their deadlines. Does nothing if none is waiting.
+    /// latest of their deadlines. If none is waiting, it records that no write is in flight.
     private func sendNext(in session: Session) {
         var members = state.withLock { state in
             var count = 0

@@ -207,8 +207,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
         }
     }
 
-    /// Called whenever a listing shows that the znode `name` must wait. If the queue is crowded, this collects the evidence
-    /// for the ``CancellationHistory``: the start of the wait, and one holder for each of the call's queues.
+    /// Called whenever a listing shows that the znode `name` must wait. Once the call has found a queue crowded, this
+    /// collects the evidence for the ``CancellationHistory``: the start of the wait, and the head of each listing, up
+    /// to as many as the call has queues.
     func recordWait(of name: String, _ view: QueueView) {
         let isCrowded = Overtime.isCrowded(ahead: view.ahead, policy: lockQueue.policy)
         let reservation = state.withLock { state in

@@ -20,7 +20,7 @@ extension ZooKeeperClient {
             let result = await Result { () async throws(Failure) in try await next(&advanced) }
             return (advanced, result)
         }
-        // The errors of `next` are in `result`, so only a shutdown or a cancellation leaves no step.
+        // The closure never throws, so there is always a step. A shutdown or a cancellation makes `next` return `nil`.
         guard let (advanced, result) = step else { return nil }
 
         // The current value is delivered during a shutdown, unless the client closed before the wait noticed that.

@@ -60,8 +60,9 @@ extension AdmissionQueue {
         return timeout.length < (lock.expiredTimeout ?? .zero) * 2
     }
 
-    /// Returns whether the watches would take 85% of their budget once the entering calls have set theirs. Holders can
-    /// do without their watches, so 1/16 of the budget is always left to waiters.
+    /// Returns whether the watches would take 85% of their budget once the entering calls have set theirs, and the
+    /// waiters may already use 1/16 of it. Holders can do without their watches, so that share is always left to
+    /// waiters.
     private func lacksWatchesForWaiters(_ conditions: AdmissionConditions) -> Bool {
         let maximumWatchesPerWaiter = 3
         return conditions.watchedBytes + maximumWatchesPerWaiter * enteringBytes >= Session.watchBudget / 100 * 85

@@ -34,7 +34,7 @@ struct EntryWindow {
         let fastest = min(baseline ?? latency, latency)
         baseline = fastest
 
-        // Writes may queue for 1/48 of the session timeout, and for 1/8 (or 6/48) of the call's timeout.
+        // Writes may queue for 1/48 of the session timeout or 1/8 (6/48) of the call's timeout, whichever is shorter.
         let load = (latency - fastest) * 48
         let step = min(Double(weight), size)
         let limit = min(conditions.sessionTimeout, timeout.map { $0 * 6 } ?? conditions.sessionTimeout)

@@ -160,7 +160,8 @@ struct KeyTable: Sendable {
             keys[id.index].needsInspection = true
             keys[id.index].foundNewPath = false
         }
-        // Waiters have no replay protection, so once a key has had one, each use postpones the deletion of its path.
+        // Waiters have no replay protection, so once a key has had a waiter, each use postpones the deletion of its
+        // path.
         if hasWaited || keys[id.index].keptUntil != nil { keys[id.index].keptUntil = now().map { $0 + Self.retention } }
         guard keys[id.index].contenders == 0, !keys[id.index].isListedAsUnused else { return .nothing }
         keys[id.index].isListedAsUnused = true

@@ -66,7 +66,8 @@ extension MultiLockMachine {
             // The transaction reports only the first missing parent, so create all of them.
             if policy.createsPathAgain(after: parentAttempts) { begin(.createParents) } else { fail(failure, "create") }
         case .failure(.wrongPrediction):
-            // The entry failed only because it was wrong about the state of a path, so it needs no back-off.
+            // The entry was wrong about the state of a path, or an optional operation was denied. The next entry avoids
+            // that cause, so it needs no back-off.
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)

@@ -23,9 +23,9 @@ extension QueueMachine {
     /// The parent's version on which the release is recorded, or `nil` if it is not recorded.
     var lastHeadVersion: Int32? { policy.isExclusive && lastHeadState.isExpectedToMatch ? lastHeadState.version : nil }
 
-    /// Decides whether the contender records itself as the last head after a short hold, and reads the version of the
-    /// parent on which that record is conditional. The version stays current only if the predecessor records nothing,
-    /// so only every second contender records itself.
+    /// Decides whether the contender records itself as the last head after a short hold. Once the predecessor is the
+    /// head, it also reads the version of the parent on which that record is conditional. The version stays current
+    /// only if the predecessor records nothing, so at most every second short hold is recorded.
     mutating func prepareLastHead(for wait: Wait) {
         guard policy.isExclusive else { return }
         // Several holders may still write to the parent, so an earlier read is useless.

@@ -23,7 +23,7 @@ extension QueueMachine {
         case .idle, .betweenSessions, .creatingParents, .awaitingRenewal, .awaitingRetry(.enter),
             .awaitingRetry(.createParents),
             .delayed:
-            // The contender has no znode in the queue.
+            // The contender has no position in the queue. `finish` awaits any delete that is still pending.
             exitReason = reason
             finish()
         case .entering, .recovering, .adopting, .awaitingRetry(.recover), .awaitingRetry(.adopt):

@@ -65,7 +65,7 @@ struct QueueView: Hashable, Sendable {
                 secondPredecessor = contender
             } else {
                 // This is the third blocking contender, or a writer in second place whose deletion may be a downgrade.
-                // Only the last head can show that it has left.
+                // Without another listing, only the last head can show that it has left.
                 secondPredecessor = secondPredecessor ?? contender
                 requiredLastHead = contender
                 break

@@ -146,7 +146,8 @@ struct PathRenewal: Sendable {
         min(.milliseconds(250), .milliseconds(2 + queueLength / 20) + elapsed / 8)
     }
 
-    /// Creates the marker once the contenders of the first listing have left.
+    /// Creates the marker, lists the queue again or postpones the attempt. Unless the path is exhausted, the marker is
+    /// created only after the contenders of the first listing have left.
     private mutating func enterOrWait(_ queue: RenewalListing, _ elapsed: Duration, pause: Duration) -> Action {
         let names = queue.contenders.map(\.string)
         observed = observed?.intersection(names) ?? Set(names)
@@ -205,7 +206,8 @@ struct PathRenewal: Sendable {
         case (.replacing(let operations), .notAuthorized):
             let denied = operations.dropFirst(failure.failedOperation ?? 0).first
             if case .set = denied {
-                // The transaction writes only to raise the versions of the new znodes, so try again without that.
+                // The `set` operations are needed only to raise the versions of the new znodes, so try again without
+                // them.
                 raisesVersions = false
                 return listAgain(elapsed, after: .zero)
             }

@@ -88,7 +88,7 @@ extension JobLedger {
                 JobPeriod(start: start, end: end), of: firing.command?.job, request: request, timetable: timetable,
                 in: state, at: now,
                 checksClock: true, holding: lease)
-            // There is no attempt if one of the job's znodes has changed since the read, so decide again then.
+            // Without an attempt, one of the job's znodes has changed or the lock was lost. The next read shows which.
             if let attempt { return (outcome, attempt) }
         }
     }
