@@ -46,6 +46,7 @@ extension LockedRun {
         guardian.stopDeadlineUpdates()
         loss = nil
         isStopping = false
+        stopReason = nil
         queue = nil
         ownNode = nil
         fallbackKillTimers = []

@@ -48,6 +48,36 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func releaseOutlastsAnOutageAfterAnEarlierTermWasLost() async throws {
+        try await withProxy { zklock, proxy, client in
+            try await withDirectory { directory in
+                let command = BlockingCommand(in: directory)
+                let script = "if mkdir '\(directory)/term'; then echo first; exec sleep 600; fi; exec \"$@\""
+                let depose: Zklock.Reaction = { _ in
+                    let leader = try #require(try await client.queue(of: NodePath("/x")).holder)
+                    try await client.delete(leader.node)
+                }
+                let cut: Zklock.Reaction = { _ in
+                    await proxy.refuse()
+                    await proxy.cut()
+                    command.finish()
+                }
+                let restore: Zklock.Reaction = { _ in
+                    // The outage is longer than the limit that applies after a loss.
+                    try await Task.sleep(for: .seconds(2.5))
+                    await proxy.accept()
+                }
+                let ended = try await zklock.run(
+                    ["elect", "--session-timeout", "30s", "-v", "/x", "--", "sh", "-c", script, "sh"]
+                        + command.arguments,
+                    onOutput: ["first": depose, "ready": cut], onError: ["the command exited with status 0": restore])
+                #expect(ended.status == 0 && !ended.error.contains("could not release"), "\(ended.error)")
+                let queue = try await client.queue(of: NodePath("/x"))
+                #expect(queue.entries.isEmpty)
+            }
+        }
+    }
+
     @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [nil, SIGTERM, SIGINT])
     func failedReleaseIsReportedAfterTheLimitOrASignal(signal: Int32?) async throws {
         try await withProxy { zklock, proxy, _ in
