@@ -18,6 +18,8 @@ package struct SemaphoreTree: Sendable {
         fileprivate var records: [NodePath] = []
     }
 
+    private struct MissingRecord: Error {}
+
     package static var recordName: String { PermitChanges.nodeName }
 
     private let root: NodePath
@@ -60,30 +62,46 @@ package struct SemaphoreTree: Sendable {
         let rootRecord = try root.appending(PermitChanges.nodeName)
         var isCreated = false
         if try await client.exists(root) == nil { isCreated = try await client.createIfMissing(root) }
-        // An ACL is used only to create a record. If the search has found them all, a placeholder avoids reading the
-        // root's ACL, which fails if the servers hide part of it.
-        let placeholderACL: [ACL] = [.open]
-        let acl = contents.records.contains(rootRecord) ? placeholderACL : try await client.inheritableACL(of: root)
+        // Reading the root's ACL fails if the servers hide part of it, so read it only to create a record.
+        var acl: [ACL]? = nil
+        if !contents.records.contains(rootRecord) { acl = try await client.inheritableACL(of: root) }
         let inherited = try await PermitChanges.inherited(by: root, client)
         // The records further down take precedence, so they must agree. Writing them first ensures that they have all
         // entries of their ancestors, even if this loop is interrupted. A record's path is longer than those of its
         // ancestors.
         let longestFirst = Set(contents.records + [rootRecord]).sorted { $0.string.utf8.count > $1.string.utf8.count }
         for node in longestFirst {
-            try await client.update(node, acl: acl) { data in
-                // A new record starts with the entries that the root inherits.
-                guard var changes = data.map({ PermitChanges($0) }) ?? inherited else {
-                    throw ZooKeeperError(
-                        .invalidArgument, operation: "change", path: node,
-                        detail:
-                            "the znode contains unrecognized data and was not overwritten; upgrade this client, or delete it"
-                    )
-                }
-                changes.record(permits, replacing: previous)
-                return changes.data
+            do {
+                try await update(node, to: permits, replacing: previous, inherited: inherited, acl: acl)
+            } catch is MissingRecord {
+                // The record has been deleted since the search.
+                acl = try await client.inheritableACL(of: root)
+                try await update(node, to: permits, replacing: previous, inherited: inherited, acl: acl)
             }
         }
         return isCreated
+    }
+
+    /// Adds a change to the record at `node`.
+    ///
+    /// - Parameters:
+    ///   - inherited: The entries with which a new record starts.
+    ///   - acl: The ACL of a new record. Without one, this method throws ``MissingRecord`` instead of creating a record.
+    private func update(
+        _ node: NodePath, to permits: Int, replacing previous: Set<Int>, inherited: PermitChanges, acl: [ACL]?
+    ) async throws {
+        try await client.update(node, acl: acl ?? []) { data in
+            if data == nil, acl == nil { throw MissingRecord() }
+            guard var changes = data.map({ PermitChanges($0) }) ?? inherited else {
+                throw ZooKeeperError(
+                    .invalidArgument, operation: "change", path: node,
+                    detail:
+                        "the znode contains unrecognized data and was not overwritten; upgrade this client, or delete it"
+                )
+            }
+            changes.record(permits, replacing: previous)
+            return changes.data
+        }
     }
 }
 

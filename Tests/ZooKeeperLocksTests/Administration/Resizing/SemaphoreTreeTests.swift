@@ -111,4 +111,20 @@ import ZooKeeperTestKit
             #expect(try await SemaphoreTree(.root, client: client).search().semaphores.map(\.permits) == [20])
         }
     }
+
+    @Test(arguments: ["/t", "/t/eu"]) func recordDeletedAfterTheSearchGetsTheRootsACL(parent: String) async throws {
+        var configuration = MemoryEnsemble.testConfiguration
+        configuration.credentials = [.digest(user: "ann", password: "secret")]
+        try await MemoryEnsemble().with(configuration) { client in
+            try await client.create("/t", acl: [.creator])
+            try await change("/t/eu", to: 3, from: 7, client)
+            try await change("/t", to: 3, from: 7, client)
+            let tree = try SemaphoreTree(NodePath("/t"), client: client)
+            let contents = try await tree.search()
+            let record = "\(parent)/\(SemaphoreTree.recordName)"
+            try await client.delete(record)
+            _ = try await tree.recordChange(to: 2, replacing: [3], in: contents)
+            #expect(try await client.acl(of: record).acl == [.digest(user: "ann", password: "secret")])
+        }
+    }
 }
