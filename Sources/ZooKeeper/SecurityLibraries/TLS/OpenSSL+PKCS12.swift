@@ -14,7 +14,9 @@ extension OpenSSL {
         // The store may have no password although one is configured.
         if let text = decrypt(store, password: password) ?? decrypt(store, password: "") { return text }
         let nullTerminated: Int32 = -1
-        guard self.PKCS12_verify_mac(store, password, nullTerminated) == 1 else {
+        let candidates: [String] = [password, ""]
+        let verified = candidates.first { self.PKCS12_verify_mac(store, $0, nullTerminated) == 1 }
+        guard let verified else {
             throw file.failure(
                 "it is a PKCS #12 store, which needs the correct password and, if it is encrypted, a MAC")
         }
@@ -23,7 +25,7 @@ extension OpenSSL {
         let previous = self.OSSL_LIB_CTX_set0_default?(makeLegacyContext())
         defer { _ = self.OSSL_LIB_CTX_set0_default?(previous) }
         self.ERR_clear_error()
-        if let text = decrypt(store, password: password) { return text }
+        if let text = decrypt(store, password: verified) { return text }
         throw file.failure(
             "OpenSSL cannot decrypt this PKCS #12 store (\(takeFailure().reason)); export it again with AES, "
                 + "and with one password for the store and its key")

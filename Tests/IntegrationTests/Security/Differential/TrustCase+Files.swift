@@ -20,6 +20,7 @@ extension TrustCase {
         TrustCase(.rejected("no certificate"), "openssl crl2pkcs7 -nocrl -certfile root.pem -out trusted"),
         TrustCase(.accepted, "store -nokeys -in root.pem -out trusted"),
         TrustCase(.accepted, "store -nokeys -in root.pem -legacy -out trusted"),
+        TrustCase(.accepted, "password=; store -nokeys -in root.pem -legacy -out trusted"),
         TrustCase(.accepted, "store -nokeys -in root.pem -nomac -certpbe NONE -out trusted"),
         TrustCase(.rejected("password"), "password=other; store -nokeys -in root.pem -certpbe NONE -out trusted"),
         TrustCase(
@@ -48,6 +49,7 @@ extension TrustCase {
         TrustCase(.accepted, "bundle -keypbe NONE -certpbe NONE"),
         TrustCase(.accepted, "bundle -legacy"),
         TrustCase(.accepted, "bundle -legacy", password: ""),
+        TrustCase(.accepted, "password=; bundle -legacy"),
         TrustCase(.stricter("export it again with AES"), "bundle -legacy", password: "🔑"),
         TrustCase(.stricter("ASCII password"), "bundle -legacy", password: "pässword"),
         TrustCase(
