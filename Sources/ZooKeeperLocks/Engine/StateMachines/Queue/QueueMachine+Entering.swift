@@ -206,7 +206,7 @@ extension QueueMachine {
         case .failure(let failure) where failure.code == .noNode: handleRecoveryResult([], [])
         case .failure(let failure) where failure.isTransient: retryLater(.recover)
         case .failure(let failure):
-            actions.append(.reportOrphan(ContenderName.prefix(uuid: uuid), failure))
+            actions.append(.reportOrphan(policy.prefix(uuid: uuid), failure))
             exitReason = exitReason ?? .failed(failure, operation: "children")
             finish()
         }
@@ -252,7 +252,7 @@ extension QueueMachine {
         case .failure(let failure) where failure.code == .noNode:
             if exitReason == nil { begin(.enter) } else { finish() }
         case .failure(let failure):
-            exitReason = exitReason ?? .failed(failure, operation: "get")
+            exitReason = exitReason ?? .failed(failure, operation: "exists")
             remove(name)
             transition(to: .leaving)
             finishIfClean()

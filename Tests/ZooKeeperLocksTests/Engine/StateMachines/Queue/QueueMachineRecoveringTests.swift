@@ -98,4 +98,14 @@ import ZooKeeper
         harness.send(.giveUp(.timedOut))
         #expect(harness.send(.nodeRead(step: 3, node(77))) == [.delete(Harness.name(5))])
     }
+
+    @Test func deniedReadOfTheFoundNodeIsReportedAsExists() {
+        var harness = recovering()
+        let denied = RequestFailure(.notAuthorized)
+        harness.send(.flushed(step: 2, .success(())))
+        harness.list(.success([Harness.name(5)]))
+        harness.send(.nodeRead(step: 3, .failure(denied)))
+        harness.send(.deleted(name: Harness.name(5), .success(())))
+        #expect(harness.exitReasons == [.failed(denied, operation: "exists")])
+    }
 }

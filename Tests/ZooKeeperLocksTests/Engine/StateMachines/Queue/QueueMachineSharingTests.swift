@@ -295,4 +295,18 @@ import ZooKeeper
         #expect(actions.last == .watch(writer))
         #expect(harness.send(.watched(writer, .failure(noNode))) == [.lose(.nodeDeleted), .end])
     }
+
+    @Test func orphanIsReportedWithThePrefixOfItsPolicy() {
+        var harness = Harness()
+        let denied = RequestFailure(.notAuthorized)
+        harness.machine = QueueMachine(onlyIfAvailable: false, policy: policy)
+        harness.enter()
+        harness.create(.failure(Harness.unknown))
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil, permits: 2))))
+        harness.list(.success([]))
+        harness.send(.flushed(step: 2, .success(())))
+        harness.send(.parentRead(step: 2, .success(.ours(lastHead: nil, permits: 2))))
+        let actions = harness.list(.failure(denied))
+        #expect(actions.contains(.reportOrphan(policy.prefix(uuid: Harness.uuid), denied)), "\(actions)")
+    }
 }
