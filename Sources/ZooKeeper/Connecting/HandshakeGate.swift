@@ -34,12 +34,14 @@ final class HandshakeGate: Sendable {
     /// Returns how long to wait before checking again whether there is room.
     static func pollingInterval(ahead: Int) -> Duration { .milliseconds(min(5 + ahead, 250)) }
 
-    /// Admits the handshake and returns `nil` if there is room for it.
+    /// Admits the handshake with this ticket if it and those that wait ahead of it fit within the limit on concurrent
+    /// handshakes with `server`.
     ///
-    /// - Returns: Otherwise, the number of tickets ahead, and the number of successful handshakes in this line, whose
-    ///   growth shows that the line is moving.
+    /// - Returns: `nil` if the handshake need not wait. Otherwise, the number of tickets ahead, and the number of
+    ///   successful handshakes in the server's line, whose growth shows that the line is moving.
     func waitingPosition(of ticket: Int, _ server: ServerRoute) -> (ahead: Int, successes: Int)? {
         state.withLock { state in
+            // A server has no line once all of its tickets have left, so there is nothing to wait for.
             guard var line = state.lines.removeValue(forKey: server) else { return nil }
             defer { state.lines[server] = line }
             let ahead = line.waiting.firstIndex(of: ticket) ?? 0

@@ -16,7 +16,7 @@ final class HandshakeWorkers: Sendable {
 
     private let state = Locked(State())
 
-    /// Starts `handshake` now or when a thread is free, and returns `false` if the process cannot start a thread.
+    /// Starts `handshake` now or when a thread is free. Returns `false` if no thread is running and none can start.
     ///
     /// A transport makes one attempt at a time, so `handshake` replaces any earlier one that is still waiting.
     func submit(_ handshake: @escaping Handshake) -> Bool {
@@ -28,10 +28,12 @@ final class HandshakeWorkers: Sendable {
             if hasStarted {
                 state.threadCount += 1
                 state.waiting = nil
-            } else if state.threadCount > 0 {
-                state.waiting = handshake
+                return true
             }
-            return state.threadCount > 0
+            // A running thread takes the waiting handshake when its current one returns.
+            guard state.threadCount > 0 else { return false }
+            state.waiting = handshake
+            return true
         }
     }
 

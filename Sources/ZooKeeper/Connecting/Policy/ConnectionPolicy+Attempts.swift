@@ -75,6 +75,7 @@ extension ConnectionPolicy {
         if wasInHandshake {
             handshake = nil
             queuedActions.append(.close(attempt))
+            // No attempt starts during a handshake, so the pause before the next one begins now.
             earliestDial = now + Self.retryDelay
         } else {
             let wasPending = removeDial(attempt)
@@ -82,6 +83,7 @@ extension ConnectionPolicy {
             queuedActions.append(.close(attempt))
             // An unreachable server must not hide a mistake in the TLS or SASL settings of a new session.
             if outcomes.connectionCount == 0 { queuedActions.append(.checkSettings(attempt.target)) }
+            // TCP connections race, so this failure must not delay one that is due sooner.
             earliestDial = min(earliestDial, now + Self.retryDelay)
         }
         delayRetry(of: attempt.target, after: failure, wasInHandshake: wasInHandshake, at: now)
@@ -98,8 +100,9 @@ extension ConnectionPolicy {
             server.failureCount += 1
             // A timeout has been a sufficient pause.
             guard failure != .timedOut else { return }
+            // During an election, a server accepts TCP connections but closes them in the handshake.
             if wasInHandshake { server.mayBeElecting = true }
-            // The ensemble is probably electing a leader. Slow down if that takes long.
+            // Retry often, because the ensemble is probably just electing a leader. Slow down if that takes long.
             let isTakingLong = server.failureCount > 20
             let attemptsPerTimeout = isTakingLong ? 30 : 60
             let pause = min(Self.retryDelay + sessionTimeout / attemptsPerTimeout, .seconds(1))

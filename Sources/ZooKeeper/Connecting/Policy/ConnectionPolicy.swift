@@ -110,10 +110,12 @@ struct ConnectionPolicy: Sendable {
         earliestDial = start + .milliseconds(100)
         // A peer that is not a server can report any value.
         sessionTimeout = max(timeout, .milliseconds(100))
+        // A lease may depend on the session from now on, so a server gets little time to respond to a reconnect.
         urgentLimit = sessionTimeout / 12
         closeAttempts { _ in true }
         rotation.recordConnection(to: attempt.target)
         outcomes.recordSuccess()
+        // The kernel's timeout for unacknowledged data must be set for each connection.
         updateUserTimeout()
     }
 
@@ -132,7 +134,8 @@ struct ConnectionPolicy: Sendable {
         leave(because: .stalled)
         rotation.moveToFront { $0 == target }
         if target == stalled {
-            // A load balancer may choose the stalled server again, so leave time for several attempts.
+            // The address may belong to a load balancer, which may choose the stalled server again. Shorten the wait
+            // for a server's first response, to leave time for several attempts.
             urgentLimit = sessionTimeout / 32
         } else {
             // Prefer the other servers for a while, because a silent handshake would block all other attempts.

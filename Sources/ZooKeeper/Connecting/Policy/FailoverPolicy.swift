@@ -44,9 +44,11 @@ struct FailoverPolicy: Sendable {
     /// - Parameter jitter: A random number in `0..<1`, which keeps the clients of one server from probing together.
     init(jitter: Double) { self.jitter = jitter }
 
-    /// Advances the probe, a temporary session that must commit twice during one silence before the session moves.
+    /// Decides whether the session leaves a server that has stopped responding. It moves to another connection only
+    /// after a *probe*, a temporary session, has committed twice during the same silence.
     ///
-    /// - Parameter silence: The current silence, or `nil` if no request is waiting for a response.
+    /// - Parameter silence: The current period without a response, or `nil` if no request is waiting for one or the
+    ///   session should wait it out. Its `step` is 1/4 of the time that is available for the move.
     mutating func nextAction(at now: Uptime, during silence: Session.Silence?) -> Action {
         if case .idle = phase {
             guard let silence else { return .wait(until: nil) }
@@ -75,16 +77,20 @@ struct FailoverPolicy: Sendable {
         }
     }
 
-    /// Opens a probe once the silence has lasted for one step, or up to 1/5 less because of the jitter. An earlier
-    /// probe or a recent move can postpone it.
+    /// Opens a probe, a temporary session that shows whether the ensemble works while the session's server is silent.
+    ///
+    /// The probe is due after one step, which is 1/4 of the time that is available for moving to another server, or up
+    /// to 1/5 less because of the jitter. An earlier probe or a recent move can postpone it.
     private mutating func openProbeIfDue(at now: Uptime, during silence: Session.Silence) -> Action {
         var due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
-        // A large response on a slow link stalls every connection. Unless a holder is at risk, let the retry finish.
+        // A large response on a slow link stalls every connection. Unless a holder is at risk, let the request that
+        // was repeated after the last move finish.
         let hasHolder = silence.deadline != nil
         if !hasHolder, let lastMove { due = max(due, lastMove + silence.timeout) }
         guard now >= due else { return .wait(until: due) }
         let isRetry = probe?.silence.start == silence.start
-        // The caller may notice a silence only at the next renewal, which must not postpone the move.
+        // The second commit is timed from `start`. The caller may notice a silence only at the lease's next renewal,
+        // which must not postpone the move, so a late first probe is backdated.
         let start = isRetry ? now : min(now, max(due, silence.start + silence.step))
         phase = .connecting
         probe = (start, silence)
@@ -92,7 +98,8 @@ struct FailoverPolicy: Sendable {
         return .openProbe(limit: silence.step, isRetry: isRetry)
     }
 
-    /// Closes the probe because its silence has ended. The probe counts as slow if it had not committed by then.
+    /// Closes the probe, the temporary session that tests the ensemble, because the silence of the session's own server
+    /// has ended. The probe counts as slow if it had not committed by then.
     private mutating func closeNeedlessProbe() -> Action {
         switch phase {
         case .connecting, .ready(lastCommit: nil), .committing(_, isSecond: false):

@@ -33,7 +33,7 @@ struct HandshakePolicy {
     ///
     /// - Parameters:
     ///   - renewedSession: Whether the server had accepted the session before the attempt failed.
-    ///   - servers: All servers that the session can try, including those that have already failed.
+    ///   - servers: All servers that the session can try. Despite the label, they include those that have failed.
     mutating func record(
         _ failure: ConnectionFailure, renewedSession: Bool, at now: Uptime, untried servers: [ServerRoute],
         sessionTimeout: Duration
@@ -43,8 +43,9 @@ struct HandshakePolicy {
         if renewedSession {
             let first = firstRenewal ?? now
             firstRenewal = first
-            // Such attempts keep the session's locks alive although it cannot use them. The servers keep the session
-            // for one more timeout, which must end within two timeouts of the first failure.
+            // Such attempts keep the session's locks alive although it cannot use them. The session must expire within
+            // two timeouts of the first failure, and the servers keep it for one timeout after its last renewal.
+            // Stopping after half a timeout leaves a margin.
             if isEstablished, now - first >= sessionTimeout / 2 { return .authenticationFailed }
         }
         let hasEveryServerFailed = servers.allSatisfy { failures[$0] != nil }
