@@ -17,7 +17,8 @@ struct Outbox {
         slot.pointer?.assumingMemoryBound(to: Outbox.self)
     }
 
-    /// Gives this thread an outbox while `body` runs, and then flushes every socket in it.
+    /// Runs `body`, and then flushes the sockets to which it has written, so that its requests are sent together.
+    /// The thread's *outbox* collects those sockets. A nested call leaves the flush to the outermost one.
     static func open(_ body: () -> Void) {
         guard current == nil else { return body() }
         // Store the outbox's address in the thread, so that any code that `body` calls can find it.

@@ -92,7 +92,8 @@ package struct RequestFailure: Error, Hashable, Sendable {
                 "; MemoryEnsemble cannot know the identity that Kerberos or a certificate proves, so test with "
                 + "SASL.digestMD5 or a TestServer"
         }
-        // With this code, `wasNeverSent` marks a call that could never fit, as opposed to one that found no room now.
+        // With this code, `wasNeverSent` marks a call whose ephemeral paths could never fit within the session's limit,
+        // as opposed to one whose paths do not fit at the moment.
         if code == .tooManyEphemeralNodes, wasNeverSent { error.diagnosis = .tooLarge }
         return error
     }

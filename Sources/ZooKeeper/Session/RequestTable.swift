@@ -171,12 +171,14 @@ struct RequestTable {
         }
     }
 
+    /// Stops waiting for a response. Returns the request if its caller was waiting, and must now be given a result.
     mutating func cancel(_ id: RequestID) -> Entry? {
         switch slots[id.key] {
         case .waiting(let entry):
             abandon(id.key, entry)
             return entry
         case .reserved:
+            // The request has not been stored yet, so leave the cancellation for `record(_:_:)` to find.
             slots[id.key] = .cancelled
             return nil
         case .cancelled, .abandoned, nil:

@@ -43,10 +43,11 @@ extension Session {
         if self.epoch == epoch { _ = await finished.valueUnlessCancelled() }
     }
 
-    /// Returns `nil` if the connection was lost.
+    /// Checks the chroot in a heartbeat, which passes the parked requests. Returns `nil` if the connection was lost.
     private func sendPassingCheck(by deadline: ContinuousClock.Instant) async -> RequestResult? {
         let outcome = Promise<RequestResult>()
         submitHeartbeat(checking: [.root], within: deadline - .now) { [self] result in
+            // `routeCheck()` has counted this check towards the limit on those that pass concurrently.
             core.withLock { $0.passingCheckCount -= 1 }
             outcome.resolve(result)
         }

@@ -6,7 +6,8 @@ extension Session {
     /// `handler` runs exactly once, on the event loop's thread or the timer thread. If the request cannot be submitted,
     /// it runs on the calling thread.
     ///
-    /// Only a contender, which has reserved room, may create ephemeral znodes with this method. All other callers use
+    /// The total size of a session's ephemeral paths is limited. Only a contender, which has reserved its share, may
+    /// create ephemeral znodes with this method. All other callers use
     /// ``submitCounted(_:ticket:deadline:owner:handler:)``.
     ///
     /// - Parameter owner: If it ends while the request is parked, the request is not sent. Pass `nil` for a watch.
@@ -17,6 +18,7 @@ extension Session {
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         if let error = request.validationError(prefixLength: prefixLength) {
+            // Other subscribers may be relying on this request to set their watch.
             failSharedWatches(core.withLock { core in request.watch.map { core.watches.withdraw($0) } ?? [] })
             return handler(.failure(RequestFailure(error.code, detail: error.detail)))
         }
@@ -60,7 +62,9 @@ extension Session {
     ) -> Submission {
         armSweep(details.deadline.due, &core)
         core.silence.expectResponse(at: details.start)
-        // Report only an increase here. A decrease waits for the next renewal of the lease, which saves system calls.
+        // The transport must know if the pending requests may fill the server's receive window, or it could mistake a
+        // full window for a dead server. Report only an increase here. A decrease waits for the next renewal of the
+        // lease, which saves system calls.
         if !core.mayFillWindow { reportPendingSize(&core) }
         if details.isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request, owner))
@@ -111,7 +115,8 @@ extension Session {
             let entry = RequestTable.Entry(completion: .continuation(continuation), details: details)
             let wasCancelled = !core.requests.record(id, entry)
             if wasCancelled {
-                // An earlier response may have counted the reserved slot as a pending request, and started a silence.
+                // An earlier response may have counted the reserved slot as a pending request. If there is no other,
+                // stop expecting a response, or the server would appear to have stalled.
                 if core.requests.count == 0 { core.recordResponse(at: entry.details.start) }
                 return .rejected(
                     RequestFailure(.cancelled), followers: request.watch.map { core.watches.withdraw($0) } ?? [])
@@ -131,10 +136,13 @@ extension Session {
         }
     }
 
+    /// Fails a request whose task has been cancelled. If it was never sent, also fails its *followers*, the other
+    /// subscribers that relied on it to set a shared watch.
     private func cancel(_ id: RequestID) {
         let (entry, followers) = core.withLock { core in
             let entry = core.requests.cancel(id)
             if let details = entry?.details, !details.isSent {
+                // Removing a parked request takes a scan of all of them, so cancelled ones are removed in bulk.
                 let isPurgeDue = core.requests.backlog.cancelParked(details.size, of: core.parked.count)
                 if isPurgeDue { core.purgeParked() }
             }
@@ -174,6 +182,8 @@ extension Session {
         core.sweep = (id, deadline)
     }
 
+    /// Fails the requests that have timed out, and schedules the next such *sweep*. If a request was never sent, also
+    /// fails its *followers*, the other subscribers that relied on it to set a shared watch.
     private func sweepOverdue() {
         let (overdue, followers) = core.withLock { core in
             let start = Uptime.now

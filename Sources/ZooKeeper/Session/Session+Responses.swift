@@ -25,9 +25,11 @@ extension Session {
 
         let toDeliver = core.withLock { core -> RequestTable.Details? in
             let removed = core.requests.remove(id, completion: &completion)
-            // A response makes room for parked requests, and arrives on the only thread that may call `sendParked(_:)`.
+            // A response leaves one request fewer in flight, so parked ones may follow. It also arrives on the only
+            // thread that may call `sendParked(_:)`.
             resumesSending = core.requests.backlog.canResume && isFromServer && core.hasUsableConnection
-            // A rejection also ends the silence if it leaves no request that a server could respond to.
+            // The session measures how long the server stays silent, to detect a stall. A rejection also ends that
+            // silence if it leaves no request that a server could respond to.
             if isFromServer || (isRejectedByTransport && core.requests.count == 0) { core.recordResponse(at: now) }
             guard let details = removed else { return nil }
 

@@ -230,7 +230,7 @@ extension Session.Core {
     mutating func purgeParked() { parked.removeAll { [requests] in !requests.contains($0.id) } }
 
     /// Removes the first parked request whose caller is still waiting, and marks it as sent. Call this until it returns
-    /// `nil`, because there is no such request or no room.
+    /// `nil`, because there is no such request or the limit on requests in flight is reached.
     fileprivate mutating func takeNextParked() -> Session.Unsent? {
         requests.backlog.beginResuming()
         while requests.backlog.hasRoom, let next = parked.popFirst() {
@@ -238,8 +238,8 @@ extension Session.Core {
             if isAwaited { return next }
         }
         requests.backlog.finishResuming(hasParkedRequests: !parked.isEmpty)
-        // The latest response has started a new silence, because it counted the parked requests as pending. End that
-        // silence if all of them have been withdrawn.
+        // The latest response has counted the parked requests as pending. If all of them have been withdrawn, stop
+        // expecting a response, or the server would appear to have stalled.
         if requests.count == 0 { recordResponse(at: .now) }
         return nil
     }

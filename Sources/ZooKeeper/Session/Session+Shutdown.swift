@@ -46,9 +46,11 @@ extension Session {
             delegate?.session(self, willShutDown: stage)
             notify(.shuttingDown(stage))
         }
+        // The first stage gets a new promise, and so may one whose predecessor has finished. A promise that is reused
+        // needs nothing more, because it is resolved already or the call that created it starts its checks.
         if change == .newStageAndPromise {
-            let hasNothingToAwait = core.withLock { $0.shutdownDelayCount == 0 }
-            if hasNothingToAwait { finished.resolve(()) } else { checkForHolders() }
+            let isDelayedByObserver = core.withLock { $0.shutdownDelayCount != 0 }
+            if isDelayedByObserver { checkForHolders() } else { finished.resolve(()) }
         }
         return finished
     }
@@ -75,8 +77,10 @@ extension Session.Core {
         if let previous = shutdown {
             guard previous.stage < stage else { return (previous.finished, .unchanged) }
             // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
-            // promise, unless that stage has already timed out waiting for the servers.
-            let hasTimedOut = previous.wasIdle && holdsNothing && silence.length(at: .now) >= Session.cleanupTimeout
+            // promise. The exception is a stage that has timed out waiting for the servers to delete znodes. If they
+            // are still silent and the session still holds nothing, a new stage would only repeat that wait.
+            let isStillIdle = previous.wasIdle && holdsNothing
+            let hasTimedOut = isStillIdle && silence.length(at: .now) >= Session.cleanupTimeout
             let isUnresolved = previous.finished.current == nil
             if isUnresolved || hasTimedOut {
                 shutdown?.stage = stage
@@ -90,14 +94,16 @@ extension Session.Core {
 
     /// Returns the shutdown's promise if it has nothing left to wait for.
     fileprivate mutating func checkShutdown(at now: Uptime) -> Promise<Void>? {
-        if shutdown?.finished.current != nil { return shutdown?.finished }
+        let isAlreadyResolved = shutdown?.finished.current != nil
+        if isAlreadyResolved { return shutdown?.finished }
         let wasIdle = shutdown?.wasIdle == true
         let isIdle = holdsNothing
         shutdown?.wasIdle = isIdle
         // Two consecutive checks must find the session idle, which leaves its contenders time to delete their znodes.
         guard wasIdle, isIdle else { return nil }
 
-        // Wait for unfinished work only while it can make progress.
+        // Wait for unfinished work only while it can make progress. `cleanups` counts the bulk deletions of znodes, and
+        // `records` those that also record finished work, which the end of the session would not do.
         let work = delegate?.unfinishedWork ?? UnfinishedWork()
         let hasRecentWrite = lease.clock.quorumWrites.last.map { $0.end + Session.cleanupTimeout > now } ?? false
         if work.cleanups > 0, hasRecentWrite { return nil }

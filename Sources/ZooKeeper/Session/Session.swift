@@ -246,7 +246,7 @@ package final class Session: Sendable {
             if case .ended = core.connectionStatus { return nil }
             guard condition(core) else { return nil }
             let previousStatus = exchange(&core.connectionStatus, with: .ended(code))
-            // The next session inherits this clock, so the time until it connects counts as a silence.
+            // The next session inherits this clock, which must count the servers as silent until that session connects.
             core.silence.expectResponse(at: .now)
             if let sweep = core.sweep { TimerThread.shared.cancel(sweep.id) }
             core.sweep = nil
@@ -264,10 +264,11 @@ package final class Session: Sendable {
         for entry in ended.requests { entry.completion(.failure(entry.details.failure(error))) }
         for handler in ended.watches { handler.notify(.failure(RequestFailure(code, detail: error.detail))) }
         DetachedThread.startOrBorrow("zk-close") { [self] in
-            // The transport reports only later that it has left its server.
-            let hasLeft =
-                ended.previousStatus == .connected && transport.network.map { $0.connectedTarget == nil } == true
-            let isDisconnected = ended.previousStatus == .suspended || hasLeft
+            var isDisconnected = ended.previousStatus == .suspended
+            if ended.previousStatus == .connected, let network = transport.network {
+                // The transport may have left its server without having reported that yet.
+                isDisconnected = network.connectedTarget == nil
+            }
             // Only a connection can deliver the close request, which deletes the ephemeral znodes immediately.
             if code == .closed, isDisconnected { lateConnectionEvent.wait(atMost: .seconds(1)) }
             transport.close()

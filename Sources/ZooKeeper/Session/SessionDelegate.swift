@@ -57,8 +57,8 @@ extension Session {
 
     /// Runs `body` under the session's mutex, unless the session has ended. `body` must not call the session.
     ///
-    /// Lock calls and direct requests share one limit. The delegate therefore reserves room only here, where no
-    /// request can take the same room.
+    /// Lock calls and direct requests share one limit on the total size of the session's ephemeral paths. The delegate
+    /// therefore reserves bytes for a call only here, where no request can take the same bytes.
     ///
     /// - Parameter body: Receives the sizes of the ephemeral paths that no reservation covers and of the watches in use.
     package func withCapacity(

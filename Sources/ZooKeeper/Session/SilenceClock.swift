@@ -30,8 +30,10 @@ struct SilenceClock: Sendable {
         isDisconnected = true
     }
 
-    /// Ends the current silence, and records an outage if that silence was long or the connection was lost. The wait
-    /// for the client's first connection is not recorded as an outage.
+    /// Ends the current *silence*, the time for which the client has been waiting for any response.
+    ///
+    /// A long silence or a lost connection is recorded as an *outage*, which also covers the time that the client then
+    /// needs to catch up, and explains errors during that time. The wait for the client's first connection is not one.
     ///
     /// - Parameter pending: The number of requests that still await a response.
     mutating func recordResponse(at now: Uptime, pending: Int) {
@@ -43,6 +45,7 @@ struct SilenceClock: Sendable {
             let continued = isLastOutageRecent(at: start) ? lastOutage : nil
             lastOutage = (continued?.start ?? start, max(continued?.end ?? limit, limit))
         } else if !isCatchingUp(at: now) {
+            // After the next outage, the client has caught up once no more requests than this are pending.
             usualPending = pending
         }
         start = pending > 0 ? now : nil

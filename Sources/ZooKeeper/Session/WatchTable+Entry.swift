@@ -94,6 +94,9 @@ extension WatchTable {
 
         /// Records the response for all subscribers that are waiting for it, of which there may be thousands.
         ///
+        /// They are removed if the response has set no watch on which they can rely. So is one that has unsubscribed in
+        /// the meantime, which was kept without a handler only until this response.
+        ///
         /// - Returns: Whether any of those subscribers exists.
         mutating func recordResponse(_ following: [(number: UInt32, onResponse: ResponseHandler)], isWatchSet: Bool)
             -> Bool

@@ -99,17 +99,18 @@ struct WatchTable {
         let number = lastSubscriber &+ 1
         lastSubscriber = number
         let known = keys[hash]
+        // This stays `nil` unless the subscriber joins an existing entry.
         var progress: Progress?
         if let known {
             change(known) { [connection] entry in
-                // After a hash collision, `progress` stays `nil`, and the target gets an entry that is not indexed.
+                // After a hash collision, the target gets an entry of its own, which is not indexed.
                 guard entry.target == target else { return }
                 let sendsOwnRequest = onResponse == nil
-                let isSet = entry.isSet && entry.connection == connection
+                let isSetOnThisConnection = entry.isSet && entry.connection == connection
                 progress =
                     if sendsOwnRequest {
                         .needsRequest
-                    } else if isSet {
+                    } else if isSetOnThisConnection {
                         .set
                     } else if entry.isAwaitingResponse {
                         .requested
@@ -150,6 +151,7 @@ struct WatchTable {
             let hasFollowers = entry.recordResponse(following, isWatchSet: isWatchSet)
             guard hasRequester || hasFollowers else { return }
             if isRegistered { entry.isSet = true }
+            // This lets later subscribers on the same connection rely on the watch without a request of their own.
             if isWatchSet { entry.connection = connection }
         }
         removeIfUnused(id.key)

@@ -46,7 +46,7 @@ struct EphemeralLedger {
 
     // MARK: Requests
 
-    /// Returns the number of bytes by which the count grows if `operations` succeed.
+    /// Returns the number of bytes by which the session's ephemeral paths grow if `operations` succeed.
     func growth(after operations: [Transaction.Operation]) -> Int {
         // An earlier operation on the same path takes precedence over the ledger.
         var exists: [NodePath: Bool] = [:]
@@ -76,8 +76,9 @@ struct EphemeralLedger {
         return Change(operations: operations, bytes: created, start: clock)
     }
 
-    /// Replaces the count of a request in flight with its effect. The count is an upper bound, so if the outcome is
-    /// unknown, the creates are assumed to have succeeded and the deletes to have failed.
+    /// Replaces the bytes that were counted for a request in flight with its effect on the session's ephemeral paths.
+    /// Their total is an upper bound, so if the outcome is unknown, the creates are assumed to have succeeded and the
+    /// deletes to have failed.
     mutating func complete(_ change: Change, _ result: RequestResult) {
         bytes -= change.bytes
         if case .failure(let failure) = result, !failure.outcomeIsUnknown { return }
@@ -93,7 +94,7 @@ struct EphemeralLedger {
                 created.insert(name)
             case (.delete(let path, _), .success):
                 // Responses can be recorded out of order, so keep a znode that another request has recorded since
-                // this one started.
+                // this one started. A znode that this request has created was recorded just now, and must be removed.
                 remove(path, recordedBy: created.contains(path) ? clock : change.start)
             default: break
             }

@@ -15,6 +15,9 @@ extension Session {
 
     /// Starts an audit unless one is running, the previous one was too recent, or there is nothing to check.
     ///
+    /// An *audit* reads the znodes that count towards the session's limit on ephemeral paths, because the session is
+    /// not notified when another client deletes one.
+    ///
     /// - Parameter ended: Called when the audit ends, or immediately if none is running.
     package func auditIfDue(then ended: (@Sendable () -> Void)? = nil) {
         let (isRunning, snapshot) = core.withLock { core -> (Bool, EphemeralLedger.Snapshot?) in
@@ -28,8 +31,9 @@ extension Session {
         if !isRunning { ended?() }
     }
 
-    /// Removes the snapshot's znodes that the session does not own from the ledger, looks for those whose names are
-    /// unknown, and then notifies the callers that are waiting for room.
+    /// Corrects the total size of the session's ephemeral paths, which is limited. Stops counting the snapshot's znodes
+    /// that the session does not own, looks for those whose names are unknown, and then notifies the callers that are
+    /// waiting for their paths to fit.
     private func audit(_ snapshot: EphemeralLedger.Snapshot) async {
         let start = Uptime.now
         var freed = 0
@@ -55,7 +59,7 @@ extension Session {
     }
 
     /// Finds the sequential znodes that creates with lost responses may have left, and records them by name. If the
-    /// listing fails although the parent may exist, they stay counted without names.
+    /// listing fails although the parent may exist, each such create still counts towards the limit on ephemeral paths.
     private func findSequentialNodes(withPrefix prefix: NodePath, _ snapshot: EphemeralLedger.Snapshot) async {
         guard let parent = prefix.parent else { return }
         var candidates: [NodePath] = []

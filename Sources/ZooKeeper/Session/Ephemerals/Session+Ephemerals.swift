@@ -16,12 +16,13 @@ extension Session {
     /// Returns the number of bytes that an ephemeral znode at `path` counts towards the limit.
     package func ephemeralSize(of path: NodePath) -> Int { EphemeralLedger.size(of: path, prefixLength: prefixLength) }
 
-    /// Sends a request like ``submit(_:deadline:handler:)``, and counts its ephemeral znodes.
+    /// Sends a request like ``submit(_:deadline:handler:)``, and counts its ephemeral znodes towards the limit on the
+    /// total size of the session's ephemeral paths.
     ///
-    /// The request fails with ``ZooKeeperError/Code/tooManyEphemeralNodes`` if there is no room for them.
+    /// The request fails with ``ZooKeeperError/Code/tooManyEphemeralNodes`` if they do not fit.
     ///
-    /// - Parameter ticket: An admitted call whose reservation is used first. Beyond that reservation, the request
-    ///   leaves as much room for nested calls as the call itself had to.
+    /// - Parameter ticket: Identifies a call that has reserved a part of the limit, which is used first. Beyond that
+    ///   reservation, the request leaves as many bytes free for nested lock calls as the call itself had to.
     package func submitCounted(
         _ request: Request, ticket: UInt64? = nil, deadline: RequestDeadline, owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (RequestResult) -> Void
@@ -33,13 +34,15 @@ extension Session {
                 handler(result)
             }
         case .failure(let failure):
+            // Other clients may have deleted some of the counted znodes, in which case a later request may fit.
             auditIfDue()
             handler(.failure(failure))
         }
     }
 
-    /// Sends a request like ``perform(_:deadline:isUnrepeatable:)``, and counts its ephemeral znodes. If there is no room for them,
-    /// first checks whether other clients have deleted some of the counted znodes.
+    /// Sends a request like ``perform(_:deadline:isUnrepeatable:)``, and counts its ephemeral znodes towards the limit
+    /// on the total size of the session's ephemeral paths. If they do not fit, first waits for an *audit*, which checks
+    /// whether other clients have deleted some of the counted znodes.
     func performCounted(_ request: Request, deadline: RequestDeadline, isUnrepeatable: Bool) async
         -> RequestResult
     {
@@ -70,7 +73,10 @@ extension Session {
 
     private typealias Completion = @Sendable (RequestResult) -> Void
 
-    /// Counts a request that is about to be sent, and returns the function that must receive its result.
+    /// Counts a request that is about to be sent towards the limit on the total size of the session's ephemeral paths.
+    ///
+    /// - Parameter ticket: Identifies a call that has reserved a part of that limit with the delegate.
+    /// - Returns: The function that must receive the request's result, or a failure if its paths do not fit.
     private func beginChange(_ request: Request, ticket: UInt64?) -> Result<Completion, RequestFailure> {
         let operations: [Transaction.Operation]
         switch request {
@@ -87,9 +93,15 @@ extension Session {
             let used = core.ephemeralBytes
             let counted = core.ephemerals.bytes
             let fitsLimit = growth <= 0 || used + growth <= ephemeralLimit
-            // These are the bytes taken from the ticket's reservation, or `nil` if there is no room.
-            var drawn: Int? = fitsLimit ? 0 : nil
-            if growth > 0, let ticket { drawn = core.delegate?.draw(growth, from: ticket, countedBytes: counted) }
+            // These are the bytes taken from the ticket's reservation, or `nil` if the request does not fit.
+            let drawn: Int? =
+                if growth > 0, let ticket {
+                    core.delegate?.draw(growth, from: ticket, countedBytes: counted)
+                } else if fitsLimit {
+                    0
+                } else {
+                    nil
+                }
             guard let drawn else {
                 return .failure(.noRoom(usedBytes: used, limit: ephemeralLimit, "no room for \(growth) more bytes"))
             }

@@ -157,12 +157,14 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
 
     /// Records a new connection. `timeout` is the session timeout that was negotiated for it.
     package mutating func connected(timeout: Duration) {
-        // The last request on the previous connection also precedes this handshake, so it can raise the floor.
+        // A handshake renews the session, so the lease can count from the *floor*, the latest instant that is known to
+        // precede it. The last request on the previous connection also precedes it, and so can raise the floor.
         let last = activities.last?.start
         floor = later(later(floor, lastSeenDisconnected), last)
         intervals = Intervals(timeout, configuration, injectedBugs)
         if timeout < self.timeout {
-            // The new server has negotiated a shorter timeout, which also shortens the existing lease.
+            // The new server has negotiated a shorter timeout, which also shortens the existing lease. Each end of the
+            // lease is measured again from its base, the instant from which it counts.
             validUntil = base.map { min(validUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
             confirmedUntil = confirmedBase.map { min(confirmedUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
         }
@@ -197,8 +199,15 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         Self.keep(RoundTrip(start: start, end: end), in: &activities, for: timeout, resolution: intervals.resolution)
     }
 
-    /// Extends the lease after a quorum write. The write confirms the latest one that ended at least ``writeSpacing``
-    /// before it started, or only the floor if there is none. It may also extend the lease provisionally by itself.
+    /// Extends the lease after a quorum write.
+    ///
+    /// The leader learns of the session's requests when a follower *relays* that activity, and a committed write shows
+    /// that the earlier relays have arrived. A lease is *confirmed* if a second write shows that they were on time, and
+    /// *provisional* if it is based on a single write with a larger allowance for delays.
+    ///
+    /// This write confirms the latest one that ended at least ``writeSpacing`` before it started. If there is none, it
+    /// confirms only the ``floor``, an instant before the handshake, which needs no relay. It may also extend the lease
+    /// provisionally by itself.
     private mutating func recordQuorumWrite(_ start: Instant, _ end: Instant, _ minimumRemaining: Duration) {
         defer {
             Self.keep(

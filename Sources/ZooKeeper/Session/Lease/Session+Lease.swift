@@ -89,6 +89,7 @@ extension Session {
     }
 
     /// Leaves connection number `epoch` when its requests in flight have completed, or when a read gets no response.
+    /// After a long gap between responses, a new handshake yields a valid lease sooner than heartbeats do.
     ///
     /// Responses arrive in order, so one read usually suffices. It is repeated if a request is still in flight, because
     /// another thread may have been about to send that one.
@@ -127,6 +128,8 @@ extension Session {
         case heartbeat([(id: MonitoredNodeID, node: NodePath)], unreadable: (id: MonitoredNodeID, node: NodePath)?)
     }
 
+    /// Sends the request that keeps the lease valid, if one is due, and schedules the next renewal.
+    ///
     /// - Parameter timer: The number of the timer that fired. A timer that was replaced just as it fired does nothing,
     ///   because it would otherwise schedule a second timer alongside its replacement.
     private func renewLease(_ timer: UInt64) {
@@ -134,6 +137,7 @@ extension Session {
         let request = core.withLock { core -> RenewalRequest? in
             guard core.lease.timer?.number == timer else { return nil }
             core.lease.timer = nil
+            // A response does not notify the transport when the size of the pending requests drops, so do that here.
             reportPendingSize(&core)
             let request = core.connectionStatus == .connected ? nextRenewalRequest(at: now, &core) : nil
             scheduleRenewal(&core)
@@ -154,15 +158,20 @@ extension Session {
         if let due = core.lease.nextRequestTime, due > now { return nil }
         let isResponding = core.silence.length(at: now) < core.lease.intervals.confirmation / 2
         if core.lease.isHeartbeatInFlight, isResponding, core.requests.backlog.isBusy {
-            // The previous heartbeat is overdue, although the server keeps responding to the requests ahead of it.
+            // The previous heartbeat is overdue, although the server keeps responding to the requests ahead of it. If
+            // the lease expires, the log can then name those requests as the cause.
             core.lease.lastDelayByOwnRequests = now
         }
 
+        // A read takes the heartbeat's place if there is no znode to check, or the previous one is still in flight.
         let isHeartbeat = core.lease.beginRequest(at: now)
         return isHeartbeat ? nextHeartbeat(&core) : .read
     }
 
     /// Selects the znodes for one heartbeat. Consecutive heartbeats rotate through all of them.
+    ///
+    /// The check of a znode that the client may not read would fail the whole transaction. Such znodes are therefore
+    /// checked in a separate request, one with each heartbeat.
     private func nextHeartbeat(_ core: inout Core) -> RenewalRequest {
         var readable: [(id: MonitoredNodeID, node: NodePath)] = []
         var unreadable: [(id: MonitoredNodeID, node: NodePath)] = []

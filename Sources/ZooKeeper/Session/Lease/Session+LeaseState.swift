@@ -164,7 +164,8 @@ extension Session {
 
             // Note a gap between responses that is too long for the lease to bridge. No grant may rely on such a lease.
             if let floor = clock.floor {
-                // A request that was meant for the previous connection has started before the floor.
+                // The floor is an instant before this connection's handshake, so a gap starts no earlier. A request
+                // that was meant for the previous connection has started before the floor.
                 let previous = max(floor, clock.activities.last?.start ?? floor)
                 if end - previous > intervals.longestGap { gapStart = previous }
             }
@@ -295,7 +296,10 @@ extension Session {
             return endGrants(onlyConfirmed: deadline(confirmed: false).map { $0 > now } ?? false)
         }
 
-        /// Ends all grants, or those that need a confirmed lease, and returns the handlers to call.
+        /// Ends grants, and returns the handlers to call. A monitored znode holds a grant while it has such a handler.
+        ///
+        /// - Parameter onlyConfirmed: Whether to end only the grants that need a *confirmed* lease, which is backed by
+        ///   two quorum writes and can expire before the lease of the others.
         mutating func endGrants(onlyConfirmed: Bool = false) -> [@Sendable (GrantEvent) -> Void] {
             var ended: [@Sendable (GrantEvent) -> Void] = []
             monitoredNodes.update { monitoredNode in
