@@ -81,6 +81,8 @@ package struct CClient: @unchecked Sendable {
                     """))
     }
 
+    /// Loads one build of the C client, and redirects its system calls so that the transport can supply its sockets and
+    /// threads.
     private static func load(_ name: String, prefersOwnSymbols: Bool) throws(SharedLibrary.LoadError) -> CClient {
         let isShared = SharedLibrary.isLoaded(name)
         let library = try SharedLibrary(name, prefersOwnSymbols: prefersOwnSymbols)
@@ -101,6 +103,7 @@ package struct CClient: @unchecked Sendable {
         if !isShared {
             // Keep the C client from seeding the application's `random()` to shuffle its list of servers.
             table.pointee.zoo_deterministic_conn_order(1)
+            // It then no longer seeds `drand48()` either, but other code may later open a handle that uses it.
             seedUnlessSeeded()
         }
         return CClient(table: UnsafePointer(table), library: name, isThreaded: isThreaded, isShared: isShared)

@@ -14,7 +14,7 @@ extension CClientTransport: PolicyDrivenTransport {
         /// The C client's socket. It differs from `server` if a ``Gateway`` is in between.
         let lent: StreamSocket
         /// Whether the socket has been shut down, and the C client has yet to notice.
-        var isEnding = false
+        var awaitsDisconnect = false
     }
 
     func withPolicy<Result: Sendable>(_ body: (inout ConnectionPolicy) -> Result) -> Result {
@@ -27,13 +27,14 @@ extension CClientTransport: PolicyDrivenTransport {
         ServerQuery.firstBytes(from: address, after: request)
     }
 
-    /// Performs the policy's actions. Only the event loop may call this.
+    /// Opens and closes connections as the ``ConnectionPolicy`` decides, until it has to wait. Only the event loop may
+    /// call this.
     func runPolicy() {
         let ending = handle.withLock { handle -> (Session?, ZooKeeperError.Code)? in
             // Stop once the session has ended or is closing. After a connection has been shut down, also wait
             // until the C client has noticed that.
             while let pointer = handle.pointer, c.is_unrecoverable(pointer) == 0, !handle.isClosing,
-                handle.link?.isEnding != true
+                handle.link?.awaitsDisconnect != true
             {
                 switch withPolicy({ $0.nextAction(at: .now) }) {
                 case .dial(let attempt): dial(attempt, &handle)
@@ -84,6 +85,9 @@ extension CClientTransport: PolicyDrivenTransport {
         }
     }
 
+    /// Lends the connected socket of `attempt` to the C client, which then starts the session's handshake on it.
+    ///
+    /// With TLS or SASL, the C client instead gets a local socket, whose data the gateway relays to the server.
     private func startHandshake(_ attempt: ConnectionPolicy.Attempt, _ pointer: OpaquePointer, _ handle: inout Handle) {
         guard let server = handle.dials.removeValue(forKey: attempt.number)?.socket else { return }
         do throws(ConnectionFailure) {
@@ -93,13 +97,13 @@ extension CClientTransport: PolicyDrivenTransport {
             SocketOptions.growSendBuffer(to: Int32(2 * WatchTable.byteBudget), on: lent.descriptor)
             if !client.isThreaded {
                 try register(lent, of: attempt, handle)
-                // See `Outbox`.
+                // Hold written data back until `Outbox` flushes it, so that requests made together share a TCP segment.
                 SocketOptions.setCorked(true, on: lent.descriptor)
                 handle.socket = lent.descriptor
                 handle.connection = attempt.number
             }
             handle.link = Link(attempt: attempt, start: .now, server: server, lent: lent)
-            // The single-threaded build takes it when the event loop reports that the socket is writable.
+            // The single-threaded build takes the socket when the event loop reports that it is writable.
             inbox.loan.offer(lent, to: pointer)
         } catch {
             withPolicy { $0.recordFailure(attempt, error, at: .now) }
@@ -109,7 +113,7 @@ extension CClientTransport: PolicyDrivenTransport {
     private func close(_ attempt: ConnectionPolicy.Attempt, _ handle: inout Handle) {
         handle.dials[attempt.number] = nil
         guard let link = handle.link, link.attempt == attempt else { return }
-        handle.link?.isEnding = true
+        handle.link?.awaitsDisconnect = true
         link.lent.shutDown()
         link.server.shutDown()
     }

@@ -14,9 +14,11 @@ extension CClientTransport {
     /// - Returns: `true` if no data is left to read.
     func processIO(_ readiness: EventLoop.Readiness, _ source: EventLoop.Source) -> Bool {
         let isAlarmDue = readiness.contains(.wakeup) && inbox.alarm.clearIfDue()
-        // Read first, so that a response that has already arrived counts as on time.
+        // Check the timeouts of the connection policy after the reads below, so that a response that has already
+        // arrived counts as on time.
         defer { if isAlarmDue { runPolicy() } }
         if client.isThreaded {
+            // This build does its own I/O, which leaves only its events to deliver.
             if let session = collectPostedEvents(source) { deliver(session) }
             return true
         }
@@ -91,11 +93,11 @@ extension CClientTransport {
         var socket = Int32(-1)
         var interest = Int32(0)
         var wait = timeval()
-        let wasOffering = inbox.loan.isOffering
+        let hadNewSocket = inbox.loan.isOffering
         guard c.zookeeper_interest(pointer, &socket, &interest, &wait) == ZOK.rawValue else { return }
-        // Call again after an offer. The C client may have requested a pause instead of taking the socket, or the socket
-        // may already have reported that it is readable.
-        inbox.alarm.set(to: wasOffering ? .now : .now + .seconds(wait.tv_sec) + .microseconds(wait.tv_usec))
+        // Call again immediately if a new socket was waiting for the C client to take it. The C client may have
+        // requested a pause instead, or the socket may already have reported that it is readable.
+        inbox.alarm.set(to: hadNewSocket ? .now : .now + .seconds(wait.tv_sec) + .microseconds(wait.tv_usec))
     }
 }
 #endif

@@ -14,10 +14,13 @@ extension CClientTransport {
                 let mayReconnect = c.is_unrecoverable(pointer) == 0
                 return (mayReconnect ? ZCONNECTIONLOSS.rawValue : ZINVALIDSTATE.rawValue, socket: -1)
             }
-            if case .authenticate = request { sendBarrierRequest(pointer) }
-            let isAdmitted = handle.sendOrder.admit(request, id, pendingCount: inbox.content.pointee.pendingCount)
-            // A request that is not admitted counts as accepted, because it is queued for `sendQueuedRequests`.
-            guard isAdmitted else { return (status: 0, handle.socket) }
+            // The C client puts a credential ahead of all unsent data, even in the middle of a packet. A credential
+            // must therefore not be in flight together with another request, or with the packet that restores the
+            // watches.
+            if case .authenticate = request { sendBarrierIfReconnected(pointer) }
+            let maySendNow = handle.sendOrder.admit(request, id, pendingCount: inbox.content.pointee.pendingCount)
+            // A request that must wait counts as accepted, because it is queued for `sendQueuedRequests`.
+            guard maySendNow else { return (status: 0, handle.socket) }
             let status = inbox.collect { enqueue(request, to: pointer, id) }
             return (status, handle.socket)
         }
@@ -56,9 +59,9 @@ extension CClientTransport {
     ///
     /// After a reconnect, the C client restores its watches with a packet that can take a long time to send, and whose
     /// completion it does not report. The response to this request shows that the whole packet was sent.
-    private func sendBarrierRequest(_ pointer: OpaquePointer) {
-        guard inbox.content.pointee.isResumed else { return }
-        inbox.content.pointee.isResumed = false
+    private func sendBarrierIfReconnected(_ pointer: OpaquePointer) {
+        guard inbox.content.pointee.mayBeRestoringWatches else { return }
+        inbox.content.pointee.mayBeRestoringWatches = false
         let context = UnsafeRawPointer(bitPattern: UInt(RequestID.unassigned.key))
         let status = inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.stat, context) }
         if status == 0 { inbox.content.pointee.pendingCount += 1 }
@@ -72,6 +75,7 @@ extension CClientTransport {
             guard let pointer = handle.pointer, !handle.isClosing else { return false }
             inbox.collect {
                 for watch in watches {
+                    // The C client uses up a request number even though it sends nothing.
                     countRequest(pointer)
                     // This removes the watch only locally. If the znode changes later, the server's event is ignored.
                     let isLocal: Int32 = 1

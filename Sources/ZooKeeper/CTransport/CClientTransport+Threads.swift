@@ -10,6 +10,8 @@ extension CClientTransport {
 
     /// Starts the two threads that the C client takes over when it creates the handle; see ``ReservedThread``.
     ///
+    /// The C client would abort the process if it failed to start one itself.
+    ///
     /// - Returns: `true` if both threads were started or none are needed.
     func reserveThreads() -> Bool {
         guard client.isThreaded else { return true }

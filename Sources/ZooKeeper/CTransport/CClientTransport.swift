@@ -80,6 +80,8 @@ final class CClientTransport: NetworkTransport {
             handle.isClosing = true
             handle.dials = [:]
             guard let pointer = handle.pointer else { return nil }
+            // The server may miss the close request if other responses are outstanding. They arrive in order, so send
+            // one more request and wait for its response.
             let isSent = sendFinalRequest(pointer)
             return isSent ? handle.socket : nil
         }

@@ -30,7 +30,7 @@ final class Inbox: @unchecked Sendable {
         var connections: UInt32 = 0
         /// Whether the session has reconnected, and the packets that start the new connection may not all have been
         /// sent yet.
-        var isResumed = false
+        var mayBeRestoringWatches = false
     }
 
     // Allocated separately, because stored properties would incur a run-time exclusivity check on each access, about a
@@ -79,10 +79,13 @@ final class Inbox: @unchecked Sendable {
             updateState(event)
             return content.pointee.events.append(event)
         }
+        // The C client's own threads do not hold the lock that protects `content`, so the event loop moves the event
+        // there.
         let isFirst = mailbox.withLock { [event = consume event] mailbox in
             mailbox.append(event)
             return mailbox.count == 1
         }
+        // The loop empties the whole mailbox, so one wakeup also covers the events that follow.
         if isFirst { alarm.signal() }
     }
 
@@ -103,7 +106,8 @@ final class Inbox: @unchecked Sendable {
         case .completed: content.pointee.pendingCount -= 1
         case .linkChanged(.connected):
             content.pointee.isConnected = true
-            content.pointee.isResumed = content.pointee.connections > 0
+            let isReconnect = content.pointee.connections > 0
+            content.pointee.mayBeRestoringWatches = isReconnect
             content.pointee.connections &+= 1
         case .linkChanged: content.pointee.isConnected = false
         case .fired, .firedAt: break

@@ -47,7 +47,10 @@ final class SocketLoan: Sendable {
         change.open()
     }
 
-    /// Returns the offered socket to the C client, or -1, which makes it fail all of its pending requests.
+    /// Replaces the C client's call of `socket`, so that it uses a connection that the transport has opened and
+    /// offered.
+    ///
+    /// - Returns: The offered socket, or -1, which makes the C client fail all of its pending requests.
     func borrow(for inbox: Inbox) -> Int32 {
         // Fail the multi-threaded build's first attempt, or it would pause between later attempts to connect.
         // `CClientTransport.servers` explains why.
@@ -78,7 +81,9 @@ final class SocketLoan: Sendable {
         return -1
     }
 
-    /// Takes a socket back from the C client, and returns `false` if `descriptor` is something else.
+    /// Handles the C client's call of `close`, which ends the loan of the socket that the transport has opened for it.
+    ///
+    /// - Returns: `false` if `descriptor` is not that socket, in which case the caller must close it.
     func takeBack(_ descriptor: Int32, for inbox: Inbox) -> Bool {
         let c: czk_client = inbox.client.c
         // Do not pass `errno` on, because the C client sets it to `EHOSTDOWN` at the end of the stream.
@@ -93,9 +98,10 @@ final class SocketLoan: Sendable {
         }
         switch closed {
         case .notLent: return false
-        // The end of every loan needs a connection event, and the C client reports none in this case.
+        // The transport must learn that the connection has ended, and the C client reports no event in this case.
         case .failedHandshake: inbox.receive(.linkChanged(.disconnected))
-        // Let the C client request its next socket, in case it has closed this one silently.
+        // The C client may have closed this socket silently. Let it request the next one, which is when `borrow`
+        // reports that.
         case .establishedConnection, .socketOfEndedHandle: inbox.alarm.set(to: .now)
         }
         return true

@@ -28,24 +28,22 @@ final class Gateway: Sendable {
         }
     }
 
-    /// Starts the handshakes on a connected socket, and returns the socket for the C client.
-    ///
-    /// - Parameter outer: The socket that is connected to the server.
-    func open(_ attempt: ConnectionPolicy.Attempt, over outer: StreamSocket, for transport: CClientTransport)
+    /// Starts the handshakes on a socket that is connected to the server, and returns the socket for the C client.
+    func open(_ attempt: ConnectionPolicy.Attempt, over serverSocket: StreamSocket, for transport: CClientTransport)
         throws(ConnectionFailure) -> StreamSocket
     {
         // The C client gets one end of the pair, and the gateway keeps the other.
-        let (lent, inner) = try StreamSocket.pair()
-        SocketOptions.setTCPOption(TCP_NODELAY, to: 1, on: outer.descriptor)
+        let (lent, clientSocket) = try StreamSocket.pair()
+        SocketOptions.setTCPOption(TCP_NODELAY, to: 1, on: serverSocket.descriptor)
         let isStarted = workers.submit { [self, weak transport] in
-            guard let transport, !inner.isClosedByPeer else { return }
+            guard let transport, !clientSocket.isClosedByPeer else { return }
             do throws(ConnectionFailure) {
-                try run(attempt, outer, inner, transport)
+                try run(attempt, serverSocket, clientSocket, transport)
             } catch {
                 // Record the cause first, because the C client sees only that its socket is closed.
                 transport.updatePolicy { $0.recordFailure(attempt, error, at: .now) }
-                outer.shutDown()
-                inner.shutDown()
+                serverSocket.shutDown()
+                clientSocket.shutDown()
             }
         }
         // Report a shortage of threads with the error number of `pthread_create`.
@@ -53,18 +51,23 @@ final class Gateway: Sendable {
         return lent
     }
 
-    /// Performs the handshakes, and starts the relay.
+    /// Performs the handshakes, and starts the relay that copies the bytes between the server and the C client.
     private func run(
-        _ attempt: ConnectionPolicy.Attempt, _ outer: StreamSocket, _ inner: StreamSocket, _ transport: CClientTransport
+        _ attempt: ConnectionPolicy.Attempt, _ serverSocket: StreamSocket, _ clientSocket: StreamSocket,
+        _ transport: CClientTransport
     ) throws(ConnectionFailure) {
         let handshake = SessionHandshake(
-            security: security, host: attempt.target.host, outer: outer, inner: inner,
+            security: security, host: attempt.target.host, serverSocket: serverSocket, clientSocket: clientSocket,
             deadline: .now + transport.withPolicy { $0.sessionTimeout },
             onProgress: { stage in transport.withPolicy { $0.recordProgress(attempt, stage: stage, at: .now) } })
         handshake.onProgress(.negotiating)
+        // The gate limits the concurrent handshakes with each server. While this one waits, each success of another
+        // counts as its progress, which postpones its timeout.
+        let sameStage: ConnectionPolicy.Stage? = nil
         let (channel, response) = try HandshakeGate.shared.pass(
-            to: attempt.target.route, whileOpen: inner, onProgress: { handshake.onProgress(nil) }, handshake.run)
-        let relay = Relay(server: channel, client: inner, response: response) { [weak transport] in
+            to: attempt.target.route, whileOpen: clientSocket, onProgress: { handshake.onProgress(sameStage) },
+            handshake.run)
+        let relay = Relay(server: channel, client: clientSocket, response: response) { [weak transport] in
             transport?.updatePolicy { $0.recordFailure(attempt, .timedOut, at: .now) }
         }
         try relay.start()

@@ -2,6 +2,8 @@
 extension HandshakeGate {
     /// Blocks until it is the caller's turn, and then runs `handshake`.
     ///
+    /// The process limits its concurrent handshakes with each server, because hundreds of them would all time out.
+    ///
     /// - Parameters:
     ///   - client: A socket whose peer abandons the wait by closing it.
     ///   - onProgress: Called when another handshake with the server has succeeded during the wait.

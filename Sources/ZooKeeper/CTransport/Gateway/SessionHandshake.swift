@@ -7,8 +7,9 @@ struct SessionHandshake {
     let security: Gateway.Security
     /// The name that the server's certificate and Kerberos principal must have.
     let host: String
-    let outer: StreamSocket
-    let inner: StreamSocket
+    let serverSocket: StreamSocket
+    /// The gateway's end of the socket pair whose other end the C client has.
+    let clientSocket: StreamSocket
     let deadline: Uptime
     /// Called with the new stage when it changes, and with `nil` when the server has sent data or completed another
     /// handshake during the wait for this one.
@@ -22,20 +23,22 @@ struct SessionHandshake {
         let sasl = try security.sasl?.makeExchange(host: host)
         let sameStage: ConnectionPolicy.Stage? = nil
         var server = BlockingChannel(
-            channel: ServerChannel(outer, tls: tls), deadline: deadline, client: inner,
+            channel: ServerChannel(serverSocket, tls: tls), deadline: deadline, client: clientSocket,
             onProgress: { onProgress(sameStage) })
         try server.connect()
 
-        // Obtain the ticket first, so that a client without one does not renew its session.
+        // Obtain any Kerberos ticket before the session handshake, so that a client without one does not renew its
+        // session.
         onProgress(.waitingForKDC)
         let token = Result { () throws(ConnectionFailure) in try sasl?.start() }
         onProgress(.negotiating)
         let firstToken = try token.get()
 
-        var client = BlockingChannel(channel: ServerChannel(inner, tls: nil), deadline: deadline)
+        var client = BlockingChannel(channel: ServerChannel(clientSocket, tls: nil), deadline: deadline)
         let request = try? client.receivePacket(minimumLength: 0)
-        // If the transport has moved on to another server, this request would take the session away from it.
-        guard let request, !inner.isClosedByPeer else { throw .timedOut }
+        // The transport shuts down the C client's socket when it moves on to another server. This request would then
+        // take the session away from that server.
+        guard let request, !clientSocket.isClosedByPeer else { throw .timedOut }
         try server.send(request.framed)
         // The response has a protocol version, the negotiated timeout, a session ID, and a 16-byte password
         // with its length.
