@@ -82,6 +82,8 @@ extension ServerClock {
 
         var count: Int { readings.count }
 
+        /// Records a write's timestamp as a reading of the servers' clock. It replaces the latest reading, unless the
+        /// clock has been adjusted since.
         mutating func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant, latency: Duration = .zero)
         {
             let reading = Reading(moment: moment, instant: begin + latency)
@@ -91,8 +93,9 @@ extension ServerClock {
             }
             guard moment.zxid > last.moment.zxid else {
                 // Either another task has already recorded a later write, or the servers have lost their data and
-                // restarted their zxids.
-                if begin > last.instant { readings = [reading] }
+                // restarted their zxids. It must be the latter if this write was sent after the response to that one.
+                let haveZxidsRestarted = begin > last.instant
+                if haveZxidsRestarted { readings = [reading] }
                 return
             }
             // Keep the last reading before an adjustment, so that the adjustment does not change the age of

@@ -62,6 +62,8 @@ extension Session {
         var throttling: RequestFailure?
         while true {
             let isRetry = pause > .zero
+            // A lease is stuck if a long gap between responses keeps writes from extending it. After a reconnect, the
+            // next write starts a new lease.
             reconnectIfLeaseIsStuck()
             let result = await checkQuorum(by: deadline).map { _ in }
             switch result {

@@ -29,7 +29,8 @@ extension ZooKeeperClient {
         var servers = try configuration.validatedConnectString()
         let root = servers.chroot
         guard root != .root else { return }
-        // Connecting succeeds only if the chroot already exists, and explains the mistake in either case.
+        // Never create a chroot that contains part of the server list, as in `a:2181/app,b:2181/app`. Connecting
+        // explains that mistake, in a warning if the chroot already exists and in its error otherwise.
         guard servers.misplacedChroot == nil else { return try await connect(configuration).close() }
         servers.chroot = .root
         var withoutChroot = configuration

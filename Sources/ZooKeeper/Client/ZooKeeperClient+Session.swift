@@ -43,7 +43,7 @@ extension ZooKeeperClient {
     package func expireSession() async throws(ZooKeeperError) {
         let session = keeper.currentSession
         let isEnded = Promise<Void>()
-        // The session reports its end to its observers before it closes the handle.
+        // Wait for `closed`, because the session resolves it only after it has reported its end to its observers.
         let waiting = Task {
             _ = await session?.closed.valueUnlessCancelled()
             isEnded.resolve(())

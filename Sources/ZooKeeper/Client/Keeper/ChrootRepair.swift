@@ -84,6 +84,8 @@ final class ChrootRepair: Sendable {
         return await result.valueUnlessCancelled() ?? RequestFailure(.cancelled)
     }
 
+    /// Creates the parent znodes of the chroot, which this client cannot reach. `createRoot` uses another client to
+    /// create the chroot of a configuration, so it gets one whose chroot is the parent.
     private func createParents(with createRoot: ClientEnvironment.RootCreator) async -> RequestFailure? {
         var parentServers = directory.servers
         guard let parent = parentServers.chroot.parent, parent != .root else { return chrootMissing }

@@ -27,7 +27,10 @@ final class EarlyFailover: Sendable {
 
     var closedProbeCount: Int { state.withLock { $0.probeNumber } }
 
-    /// Performs the policy's actions. Call this on the timer thread.
+    /// Moves the session away from a stalled server, as the ``FailoverPolicy`` decides. Call this on the timer thread.
+    ///
+    /// The whole ensemble may be paused instead, so a temporary session, the probe, must first commit transactions
+    /// while the session's own connection stays silent.
     func checkForStall() {
         guard client.configuration.failsOverEarly else { return }
         while true {
@@ -39,6 +42,7 @@ final class EarlyFailover: Sendable {
             }
             switch action {
             case .openProbe(let limit, let isRetry):
+                // A retry follows a probe that has failed during the same silence, whose server may have stalled too.
                 let suspect = isRetry ? state.withLock { $0.lastProbed } : nil
                 DetachedThread.start("zk-probe") { [self] in openProbe(number, limit: limit, avoiding: suspect) }
             case .commitOnProbe: if let probe { commit(on: probe, number) }
@@ -67,10 +71,15 @@ final class EarlyFailover: Sendable {
         if let previous { TimerThread.shared.cancel(previous) }
     }
 
-    /// Opens or joins a probe, and reports its connection to the policy. This call can block.
+    /// Opens a probe or joins that of another client, and reports its connection to the policy. This call can block.
     ///
-    /// The probe also tries the session's own address, after the others. It may be a load balancer, or only the one
-    /// connection may have stalled.
+    /// A probe is a temporary session that looks for an alternative to a silent server. It also tries the session's own
+    /// address, after the others. That may be a load balancer, or only the one connection may have stalled.
+    ///
+    /// - Parameters:
+    ///   - number: Identifies this probe, so that its results are ignored once the policy has closed it.
+    ///   - limit: How long each server has to respond.
+    ///   - suspect: The server of a probe that has failed during the same silence, which is tried last.
     private func openProbe(_ number: Int, limit: Duration, avoiding suspect: ServerTarget?) {
         let network = client.currentSession?.transport.network
         let known = network?.targets ?? []

@@ -119,6 +119,7 @@ final class OutageReporter: Sendable {
     ///
     /// Such a server closes the connection just like one that is starting or overloaded, which is worth waiting for.
     private func checkWhetherServersUseTLS(_ failures: [ConnectionFailure]) {
+        // If any session has found the chroot, the client has connected before.
         guard let session = client.currentSession, hasNeverConnected(session),
             let transport = session.transport.network, !chroot.wasFound
         else { return }

@@ -35,6 +35,9 @@ final class RejectionProbe: Sendable {
         }
     }
 
+    /// Opens a second session, the probe, to find out whether the servers are down or reject only `session`.
+    ///
+    /// - Parameter lostEpoch: The number of the connection that `session` has lost.
     private func openProbe(for session: Session, _ lostEpoch: UInt64) {
         let servers = directory.servers
         guard
@@ -52,6 +55,8 @@ final class RejectionProbe: Sendable {
         if !session.hasLostConnection(lostEpoch) { probe.end(.closed) }
     }
 
+    /// Handles an event of the probe, a second session that shows whether the servers are down or reject only
+    /// `session`. A probe that fails is replaced, unlike one that the client has closed.
     private func probeChanged(_ probe: Session, _ event: Session.Event, for session: Session, _ lostEpoch: UInt64) {
         switch event {
         case .connected(let probeEpoch): verifyProbe(probe, probeEpoch, for: session, lostEpoch)
@@ -89,7 +94,8 @@ final class RejectionProbe: Sendable {
         previous?.end(.closed)
     }
 
-    /// Expires `session` if it stays disconnected for the whole delay while the probe stays connected.
+    /// Expires `session` if it stays disconnected for another ``probeDelay(_:)`` while `probe`, a new session, stays
+    /// connected. The servers are then running, but reject `session` permanently.
     private func expireIfStillRejected(
         _ session: Session, _ lostEpoch: UInt64, with probe: Session, _ probeEpoch: UInt64
     ) {

@@ -128,6 +128,10 @@ final class ServerDirectory: Sendable {
         }
     }
 
+    /// Uses the members in the ensemble's dynamic configuration, in addition to the servers that the application has
+    /// listed.
+    ///
+    /// - Parameter update: Identifies the list that was in effect when the read of `members` began.
     private func useMembers(_ members: [ConnectString.Server], unlessUpdatedAfter update: UInt64) {
         let listed = servers.servers
         let hasChanged = state.withLock { state in
@@ -160,13 +164,14 @@ final class ServerDirectory: Sendable {
             state.isResolving = true
             return (state.servers, makeResolution(of: state.book.servers))
         }
-        resolution.run { !client.isClosed && self.servers == servers }
+        resolution.run(while: { !client.isClosed && self.servers == servers })
         let targets = state.withLock { state in
             state.isResolving = false
             state.book.record(resolution.results)
             return state.book.targets(usesNames: usesHostNames)
         }
         guard targets.isEmpty else { return (servers, targets) }
+        // The resolver misreports a lack of file descriptors as a missing host.
         if let shortage = ZooKeeperError.currentDescriptorShortage() { throw shortage }
         isFailureTransient = resolution.isFailureTransient
         throw hostNotFound(servers)
@@ -208,6 +213,7 @@ final class ServerDirectory: Sendable {
     /// little time to find out. The names are therefore also resolved while the client is connected.
     func refreshAddresses() {
         guard let session = client.currentSession, session.transport.network != nil else { return }
+        // A connected client also searches for a server while it probes for an alternative to a silent one.
         let isSearching = session.connectionStatus != .connected || state.withLock { $0.probes[.failover] != nil }
         let urgentInterval = min(max(session.timeout / 24, .milliseconds(250)), .seconds(1))
         let interval = isSearching ? urgentInterval : session.timeout
@@ -224,7 +230,7 @@ final class ServerDirectory: Sendable {
         }
         guard let servers = serversIfDue else { return }
         if !servers.allSatisfy({ HostResolver.isNumeric($0.host) }) { lookUpServers() }
-        // Read the members again too, in case the previous read has failed.
+        // Read the members in the ensemble's dynamic configuration again too, in case the previous read has failed.
         if !isSearching { readMembers(in: session) }
     }
 

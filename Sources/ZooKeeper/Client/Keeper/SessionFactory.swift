@@ -51,6 +51,8 @@ final class SessionFactory: Sendable {
         _ makeSession: (any Transport) throws(ZooKeeperError) -> Session
     ) throws(ZooKeeperError) -> Session {
         let transport = try makeTransport(to: targets, urgentLimit: urgentLimit)
+        // `close` waits for the result of each entry, and ends its session. Only the first result counts, so the `nil`
+        // takes effect only if this call throws.
         let opened = add(Entry())
         defer { opened.resolve(nil) }
         // Check only now, so that either `close` finds the entry or this call finds the client closed.

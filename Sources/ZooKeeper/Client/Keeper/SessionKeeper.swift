@@ -136,15 +136,17 @@ final class SessionKeeper: Sendable {
         status.lifecycle.withLock { body(&$0.credentials) }
     }
 
+    /// Starts closing the client, without waiting. ``finished`` resolves once its sessions and background work have
+    /// ended.
     func close() {
         let isFirstClose = broadcast.publish(.closed)
         guard isFirstClose else { return }
-        let repair = chroot.cancel()
+        let chrootCreation = chroot.cancel()
         for action in status.lifecycle.withLock({ $0.close() }) { perform(action) }
         Task { [factory, finished, sessionFile] in
             await factory.close()
             await sessionFile?.stop()
-            _ = await repair?.value
+            _ = await chrootCreation?.value
             finished.resolve(())
         }
     }
@@ -181,7 +183,8 @@ final class SessionKeeper: Sendable {
                     },
                     observer: { [weak self] session, event in self?.sessionChanged(session, event, attempt: attempt) })
             }
-            // The event for its end may not have arrived yet, and the waiting calls must get the next session.
+            // Do not report a session that has already ended, because the waiting calls must get the next one. The
+            // lifecycle may not have received the event for that end yet.
             if case .ended = session.connectionStatus { return }
             post(.opened(session), of: attempt)
             directory.applyMissedUpdate(to: session, openedWith: servers)
@@ -209,14 +212,15 @@ final class SessionKeeper: Sendable {
     /// Passes an event of the session of `attempt` to the lifecycle, and to the other parts that depend on it.
     private func sessionChanged(_ session: Session, _ event: Session.Event, attempt: Int) {
         if case .shuttingDown = event { return }
-        // Only a disconnected session needs a probe.
+        // The probe checks whether the servers reject a disconnected session permanently, so any other event ends it.
         if event != .suspended { rejectionProbe.stop() }
         if case .ended = event {
-            // The next session continues this clock.
+            // The next session continues to measure how long the servers have been silent.
             let clock = session.silenceClock
             earlierSilence.withLock { $0 = clock }
         }
-        // The chroot may have been created after the session's first check. No write succeeds without it.
+        // The chroot may have been created after the session's first check. `validUntil` is `nil` before the first
+        // successful write, and no write succeeds without the chroot.
         let hasWritten = session.validUntil(confirmed: false) != nil
         if hasWritten { chroot.recordFound() }
         switch event {

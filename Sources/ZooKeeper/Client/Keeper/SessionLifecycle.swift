@@ -166,15 +166,18 @@ struct SessionLifecycle<Handle: Sendable, Waiter: Sendable>: Sendable {
     private mutating func reject(_ session: Handle, with error: ZooKeeperError, inHandshake: Bool) -> [Action] {
         var actions: [Action] = []
         // A rejection that the next session will meet too can fail the waiting calls. Any other one lets them
-        // keep waiting.
+        // keep waiting. If the servers had accepted this session before, they may accept the next one too.
         var willRecur = !isEstablished
-        // After a failed handshake, a second handle would only renew the session and be rejected too.
+        // The servers keep a session alive after rejecting its credential, so a second handle closes it. After a failed
+        // handshake, that handle would only renew the session and be rejected too.
         if error.code == .authenticationFailed, !inHandshake {
             credentials.forgetAcceptance()
             // A session that never received a response has no znodes, because it sends its credentials first.
             if isEstablished { actions.append(.closeOnServers(session)) }
             // A credential that was presented only by a call of `authenticate` does not affect the next session.
-            if !error.code.requiresAuthentication, !credentials.offered.isEmpty { willRecur = false }
+            let wasCredentialRejected = !error.code.requiresAuthentication
+            let isAuthenticateInProgress = !credentials.offered.isEmpty
+            if wasCredentialRejected, isAuthenticateInProgress { willRecur = false }
         }
         if willRecur { failures.rejection = error } else { failures.causeOfLoss = error }
         let next = reopen(after: nextRejectionDelay())

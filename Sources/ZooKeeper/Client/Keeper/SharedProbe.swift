@@ -30,6 +30,11 @@ final class SharedProbe: Sendable {
     private init(_ key: Key) { self.key = key }
 
     /// Joins the probe for `key`, or opens one. This call can block. Call ``leave()`` once on the result.
+    ///
+    /// A probe is a temporary session that looks for an alternative to a silent server, and the clients of one process
+    /// share it.
+    ///
+    /// - Returns: `nil` if the session cannot be opened.
     static func join(_ key: Key, orOpen open: @Sendable () -> Session?) -> (probe: SharedProbe, session: Session)? {
         let probe = joinable.withLock { joinable in
             let probe = joinable[key] ?? SharedProbe(key)

@@ -10,6 +10,8 @@ final class SessionFileKeeper: Sendable {
         var isStopped: Bool = false
     }
 
+    private enum LockResult { case acquired, heldByAnother }
+
     /// A sidecar or the previous process can hold the lock for a moment, so only this many attempts cause a message.
     private static let quietAttempts: Int = 20
 
@@ -22,20 +24,21 @@ final class SessionFileKeeper: Sendable {
         self.logger = logger
     }
 
-    /// Takes the file's lock as soon as it is free.
+    /// Takes the file's lock as soon as it is free, and starts closing any session that an exited process has left in
+    /// the file.
     func start(for keeper: SessionKeeper, attempt: Int = 1) {
-        let isLockedByOther = change { state throws(LockedSessionFile.Failure) in
+        let result = change { state throws(LockedSessionFile.Failure) -> LockResult in
             state.file = try .lock(settings.path, isForClient: true)
-            guard let file = state.file else { return true }
+            guard let file = state.file else { return .heldByAnother }
             // Record the current session even if the previous one cannot be read, and throw that failure afterwards.
             let previous = Result { () throws(LockedSessionFile.Failure) in try file.takeSession() }
             if let dead = try? previous.get() { state.closing = Task.detached { await self.close(dead, with: keeper) } }
             if let current = state.current { try file.write(current) }
             _ = try previous.get()
-            return false
+            return .acquired
         }
         // The result is `nil` after a failure, which has been logged, and after `stop()`. Neither is retried.
-        guard isLockedByOther == true else { return }
+        guard result == .heldByAnother else { return }
         if attempt == Self.quietAttempts { report("another client holds its lock; give each client its own file") }
         TimerThread.shared.schedule(at: .now + .milliseconds(attempt < Self.quietAttempts ? 50 : 1000)) {
             [weak keeper] in

@@ -82,6 +82,9 @@ package final class BodyCancellations: Sendable {
         _ = await state.withLock(\.delivered)?.valueUnlessCancelled()
     }
 
+    /// Runs the queued cancellations and notifications on the calling thread, until none is left.
+    ///
+    /// It records their number and CPU time, from which the next check decides whether more threads would help.
     private func work() {
         var reading = (at: Uptime.now, cpuTime: cpuTime())
         while let job = takeNext() {
@@ -93,12 +96,12 @@ package final class BodyCancellations: Sendable {
             let previous = reading.cpuTime
             if Uptime.now - reading.at >= .milliseconds(1) { reading = (.now, cpuTime()) }
             let used = reading.cpuTime - previous
-            let delivered = state.withLock { state in
+            let allDelivered = state.withLock { state in
                 state.pace.finished = (state.pace.finished.count + 1, state.pace.finished.cpuTime + used)
                 state.pendingCount -= 1
                 return state.pendingCount == 0 ? state.delivered.take() : nil
             }
-            delivered?.resolve(())
+            allDelivered?.resolve(())
         }
     }
 
@@ -125,10 +128,10 @@ package final class BodyCancellations: Sendable {
         _ = TimerThread.leaseDeadlines.schedule(atUptime: due) { self.check(intervalFrom: start, to: due) }
     }
 
-    /// Decides from the progress since `start` how many threads to add, and starts them.
+    /// Decides from the progress since `start` how many more threads the queued cancellations need, and starts them.
     private func check(intervalFrom start: Uptime, to due: Uptime) {
         state.withLock { state in
-            // This check is obsolete if an earlier one has replaced it.
+            // This check is obsolete if one with an earlier due time has replaced it.
             guard state.nextCheck == due else { return }
             state.nextCheck = nil
             state.wantedCount = state.pace.threadsToAdd(
@@ -160,13 +163,15 @@ package final class BodyCancellations: Sendable {
         return isStarted
     }
 
-    /// Replaces a thread that could not be started. The spare threads may be blocked, so only one request waits for them.
+    /// Replaces a thread that could not be started with one of the spare threads, which were started in advance. They
+    /// may be blocked, so only one request waits for them.
     private func requestSpareThread() {
         state.withLock { state in
-            // If Dispatch cannot start a worker for a cancelled task, it stalls that task for a second. After a brief
-            // shortage, a later cancellation therefore stops the body sooner.
-            let isUrgent = state.spareCount > 0 || Uptime.now - state.queuedSince >= state.pace.stopMargin / 2
-            guard isUrgent, !state.awaitsSpareThread else {
+            // If Dispatch cannot start a worker for a cancelled task, it stalls that task for a second. If threads are
+            // only briefly unavailable, leaving the cancellation to a later check therefore stops the body sooner.
+            let isUsingSpareThreads = state.spareCount > 0
+            let isShortageLasting = isUsingSpareThreads || Uptime.now - state.queuedSince >= state.pace.stopMargin / 2
+            guard isShortageLasting, !state.awaitsSpareThread else {
                 // The caller has already counted the thread, which is now not replaced.
                 state.pace.threadCount -= 1
                 return
