@@ -17,6 +17,9 @@ final class ConnectionAttempt {
         /// The token to send, or `nil` if the exchange is complete.
         case saslResponse([UInt8]?)
         case failed(ConnectionFailure)
+
+        /// Gives the handshake's next round trip the full time, without changing the stage.
+        static var progressWithinStage: Self { .progress(nil) }
     }
 
     /// Lets the worker threads use an exchange in turn.
@@ -73,7 +76,8 @@ final class ConnectionAttempt {
         if let ticket = gateTicket.take() { HandshakeGate.shared.leave(ticket, route, hasSucceeded: hasSucceeded) }
     }
 
-    /// Polls the gate until it admits this handshake, and then prepares the handshake.
+    /// Polls the gate that limits the process's concurrent handshakes with each server, and prepares this handshake once
+    /// the gate admits it.
     ///
     /// - Parameter previousSuccesses: The gate's count of successful handshakes at the previous poll, if there was one.
     private func waitAtGate(previousSuccesses: Int?) {
@@ -82,13 +86,14 @@ final class ConnectionAttempt {
         guard let (ahead, successes) = HandshakeGate.shared.waitingPosition(of: gateTicket, route) else {
             return prepare()
         }
-        // The success of another handshake shows that the server is responding.
-        if let previousSuccesses, successes != previousSuccesses { onEvent?(.progress(nil)) }
+        // The success of another handshake shows that the server is responding, so report it to postpone the timeout.
+        if let previousSuccesses, successes != previousSuccesses { onEvent?(.progressWithinStage) }
         transport.loop.assumeIsolated().scheduleTask(in: TimeAmount(HandshakeGate.pollingInterval(ahead: ahead))) {
             self.waitAtGate(previousSuccesses: successes)
         }
     }
 
+    /// Sets up TLS and SASL on a worker thread, because reading files can block. Then starts TLS, or SASL without it.
     private func prepare() {
         runOnWorker { [security = transport.security, host = id.target.host, sasl] () throws(ConnectionFailure) in
             let tls = try security?.tls?.makeClient(host: host)
@@ -107,7 +112,7 @@ final class ConnectionAttempt {
     private func handle(_ event: ServerConnection.Event) {
         let awaitsTLS = !hasStartedTLS && transport.security?.tls != nil
         switch event {
-        case .progress: onEvent?(.progress(nil))
+        case .progress: onEvent?(.progressWithinStage)
         case .opened where isDialing:
             isDialing = false
             onEvent?(.dialed)
@@ -118,6 +123,8 @@ final class ConnectionAttempt {
             onEvent?(.failed(.tls("this port does not use TLS: connect to the server's secureClientPort")))
         case .received(let bytes): onEvent?(.received(bytes))
         case .failed(let failure):
+            // A server that closes the connection this early has not responded to TLS, so the failure lists the likely
+            // causes of that.
             let isClosedBeforeTLS = awaitsTLS && failure.isClosedByServer
             onEvent?(.failed(isClosedBeforeTLS ? failure.asUnansweredHandshake : failure))
         }
@@ -170,8 +177,9 @@ final class ConnectionAttempt {
         let resume = NIOLoopBound(
             { [self] (result: Result<Value, ConnectionFailure>) in
                 isWaitingForWorker = false
+                // Cancelling the attempt clears its event handler.
                 guard let onEvent else { return }
-                onEvent(.progress(nil))
+                onEvent(.progressWithinStage)
                 switch result {
                 case .success(let value): next(value)
                 case .failure(let failure): onEvent(.failed(failure))

@@ -39,7 +39,8 @@ final class ConnectionDriver {
 
     // MARK: Connecting
 
-    /// Performs the policy's actions.
+    /// Performs the actions of the policy that decides when to connect to which server. Several TCP connections can
+    /// race in `dials`, but only one at a time performs its handshakes, and thereby becomes the current `attempt`.
     func runPolicy() {
         // An action can fail immediately, and so call this method again.
         guard !isRunningPolicy else { return }
@@ -90,11 +91,12 @@ final class ConnectionDriver {
             transport.state.withLock { $0.machine.beginHandshake(saslToken: saslToken) }
             flush()
         case .received(let bytes):
-            // The machine handles only the current connection, and not those that are still in `dials`.
+            // The protocol machine handles only the current connection, and not those still waiting for a handshake.
             if attempt?.id.number == id.number { receive(bytes) }
         case .saslResponse(let token):
             transport.state.withLock { $0.machine.continueAuthentication(with: token) }
             flush()
+            // Without a token, the exchange is complete, and the machine reports the connection with an event.
             deliverEvents()
         case .failed(let failure): fail(failure, of: id)
         }
@@ -139,9 +141,11 @@ final class ConnectionDriver {
         var packets = OutgoingPackets()
         swap(&packets, &outgoing)
         attempt?.connection?.send(&packets)
+        // Keep the emptied buffer for reuse. If there was no connection, it still has its packets, which are discarded.
         if packets.isEmpty { swap(&packets, &outgoing) }
     }
 
+    /// Passes bytes to the protocol machine, delivers its events, and writes any packets that are now ready to be sent.
     private func receive(_ bytes: ByteBuffer) {
         var isAuthenticating = false
         let (failure, needsFlush) = transport.state.withLock { state -> (ConnectionFailure?, Bool) in
@@ -153,6 +157,7 @@ final class ConnectionDriver {
                 return (error, false)
             }
         }
+        // The server has renewed the session by accepting it, which the policy must know in case SASL fails.
         if isAuthenticating, let id = attempt?.id { handle(.progress(.authenticating), of: id) }
         let receivingAttempt = attempt
         deliverEvents()

@@ -16,8 +16,13 @@ enum NIOEventLoop {
     static func shared() throws(ZooKeeperError) -> any NIOCore.EventLoop {
         try running.withLock { running throws(ZooKeeperError) in
             if let running { return running }
-            // SwiftNIO aborts the process if it cannot open the loop's three descriptors or start its own thread.
-            if let shortage = ZooKeeperError.currentDescriptorShortage(count: 4) { throw shortage }
+            // SwiftNIO aborts the process if it cannot open the loop's file descriptors or start its own thread. Check
+            // first that the descriptors are available, and give it a thread that is already running.
+            let loopDescriptors = 3
+            let spareDescriptors = 1
+            if let error = ZooKeeperError.currentDescriptorShortage(count: loopDescriptors + spareDescriptors) {
+                throw error
+            }
             let isReady = Latch()
             let promisedLoop = Promise<any NIOCore.EventLoop>()
             let hasThread = DetachedThread.startNow("zk-nio") {

@@ -18,7 +18,8 @@ extension ProtocolMachine {
             }
         } catch {
             guard phase == .handshaking else { throw .malformedResponse }
-            // The client finds out separately whether the port requires TLS.
+            // A TLS record may come from ZooKeeper's secure port, so it does not show that this is another service. The
+            // client finds out separately whether the port requires TLS.
             throw frames.startsWithTLSRecord ? .closed : .notZooKeeper
         }
         sendQueuedRequests()
@@ -56,8 +57,8 @@ extension ProtocolMachine {
         case ReservedXID.notification:
             let (kind, path) = try body.readWatchEvent(in: chroot)
             watches.fire(kind, at: path) { events.append(.fired($0, kind)) }
-        // Responses with a reserved xid must not advance `lastZxid`. If the connection were lost before the remaining
-        // watches are restored, the next server would not report their earlier changes.
+        // Responses with a reserved xid must not advance `lastZxid`, as those in the default case do. If the connection
+        // were lost before the remaining watches are restored, the next server would not report their earlier changes.
         case ReservedXID.ping: break
         // Only a new connection can try again, for example after the server has throttled the request.
         case ReservedXID.setWatches: if header.status != 0 { throw MalformedPacket() }

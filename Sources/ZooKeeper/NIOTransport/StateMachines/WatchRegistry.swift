@@ -28,6 +28,7 @@ struct WatchRegistry: Sendable {
         let kind: Kind = isMissing ? .missing : kindIfPresent
         func add(to entries: inout [(key: UInt64, kind: Kind)]) {
             guard !entries.contains(where: { $0 == (watch.id.key, kind) }) else { return }
+            // An earlier response can have recorded an `exists` watch with the other kind, which this one replaces.
             entries.removeAll { $0.key == watch.id.key }
             // The entries stay sorted by kind, because an event notifies them in that order.
             let position = entries.firstIndex { $0.kind > kind } ?? entries.endIndex

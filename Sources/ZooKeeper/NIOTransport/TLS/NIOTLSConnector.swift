@@ -42,7 +42,8 @@ struct NIOTLSConnector: Sendable {
             configuration.cipherSuites += ":ECDHE-ECDSA-AES128-SHA256:ECDHE-RSA-AES128-SHA256"
             trust = try source.makeTrust(openSSL)
             // Unless the operating system verifies the chain, `trust` has the authorities, so swift-nio-ssl needs none.
-            if source.authorities != nil || source.system != nil { configuration.trustRoots = .certificates([]) }
+            let reliesOnOperatingSystem = source.authorities == nil && source.system == nil
+            if !reliesOnOperatingSystem { configuration.trustRoots = .certificates([]) }
             if let file = source.certificate, let key = source.key {
                 clientCertificate = try configuration.present(
                     file, keyFile: key, password: settings.keyPassword, openSSL: openSSL

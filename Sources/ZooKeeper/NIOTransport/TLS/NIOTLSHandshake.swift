@@ -25,7 +25,7 @@ final class NIOTLSHandshake {
 
     private let client: NIOTLSConnector.Client
     private weak var handler: NIOSSLClientHandler?
-    private var verdict: Result<NIOSSLVerificationResult, any Error>?
+    private var verificationResult: Result<NIOSSLVerificationResult, any Error>?
 
     private var settings: TLS { client.context.settings }
 
@@ -38,6 +38,8 @@ final class NIOTLSHandshake {
         switch client.context.trust {
         case .operatingSystem:
             let handler = try NIOSSLClientHandler(context: context, serverHostname: name)
+            // The system verifies only the chain, so `checkServer()` later needs the handler's peer certificate to
+            // check the host name.
             self.handler = handler
             return handler
         case .openSSL(let check):
@@ -63,7 +65,8 @@ final class NIOTLSHandshake {
             }
         }
         let verify: NIOSSLCustomVerificationCallback = { [weak self] certificates, promise in
-            promise.futureResult.assumeIsolated().whenComplete { self?.verdict = $0 }
+            // Keep the result, which later shows that the server was verified, or explains why it was rejected.
+            promise.futureResult.assumeIsolated().whenComplete { self?.verificationResult = $0 }
             start(certificates, promise)
         }
         return try NIOSSLClientHandler(context: context, serverHostname: name, customVerificationCallback: verify)
@@ -71,7 +74,7 @@ final class NIOTLSHandshake {
 
     /// Returns the reason to reject a server whose handshake has completed. Call this before sending any data.
     func checkServer() -> ConnectionFailure? {
-        if case .success = verdict { return nil }
+        if case .success = verificationResult { return nil }
         // The operating system has verified only the chain.
         let own = try? (handler?.peerCertificate?.toDERBytes()).flatMap(EncodedCertificate.init)?.decoded()
         guard let own else { return .unsupported("its key or encoding") }
@@ -81,7 +84,7 @@ final class NIOTLSHandshake {
     // MARK: Failures
 
     func explain(_ error: any Error) -> ConnectionFailure {
-        if case .failure(let rejection as ConnectionFailure) = verdict {
+        if case .failure(let rejection as ConnectionFailure) = verificationResult {
             // A file in the system's directories may have changed, so let the next connection load them again.
             NIOTLSConnector.discard(client.context)
             return rejection

@@ -10,7 +10,8 @@ extension TLSConfiguration {
         _ file: CertificateFile, keyFile: CertificateFile, password: String, openSSL: OpenSSLVerifier?,
         authorities: () -> TrustStore?
     ) throws(ConnectionFailure) -> Certificate? {
-        // swift-nio-ssl cannot safely decrypt every older store, such as one whose password is absent or not ASCII.
+        /// Reads the file, and if that fails for a PKCS #12 store, reads OpenSSL's conversion of it to PEM.
+        /// swift-nio-ssl cannot safely decrypt every older store, such as one whose password is absent or not ASCII.
         func decode<Value>(_ file: CertificateFile, _ read: (CertificateFile) throws(ConnectionFailure) -> Value)
             throws(ConnectionFailure) -> Value
         {

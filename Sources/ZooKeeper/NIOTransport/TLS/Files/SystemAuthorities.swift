@@ -25,13 +25,15 @@ struct SystemAuthorities: Equatable, Sendable {
             return nil
             #else
             // A variable that is set replaces its default, even if its paths are unreadable.
-            files = files.isEmpty ? Self.standardFiles : []
+            let isFileVariableSet = !files.isEmpty
+            files = isFileVariableSet ? [] : Self.standardFiles
             directoryList = environment["SSL_CERT_DIR"] ?? "/etc/ssl/certs"
             #endif
         }
         file = files.first(where: FileManager.default.isReadableFile).flatMap(Self.read)
         directories = directoryList.split(separator: ":").map(String.init)
-        // With the suffix "/.", a symbolic link yields the date of its target instead of its own.
+        // The dates make this value differ from an earlier one if a directory has changed. With the suffix "/.", a
+        // symbolic link yields the date of its target instead of its own.
         modificationDates = directories.map {
             (try? FileManager.default.attributesOfItem(atPath: $0 + "/."))?[.modificationDate] as? Date
         }

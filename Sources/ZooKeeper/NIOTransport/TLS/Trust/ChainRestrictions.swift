@@ -61,7 +61,8 @@ enum ChainRestrictions {
             guard let value = certificate.extensions[oid: identifier]?.value else { return true }
             return ((try? ASN1BitString(derEncoded: value))?.bytes.first ?? 0) & bits != 0
         }
-        // The ranges of RFC 3779 matter only if the server has them.
+        // This verifier cannot evaluate these extensions. The ranges of addresses and autonomous systems (RFC 3779)
+        // matter only if the server's own certificate has them.
         let isServer = issued.isEmpty
         let unevaluated =
             isServer ? [proxyCertificateMark, addressRanges, autonomousSystemRanges] : [proxyCertificateMark]
@@ -80,8 +81,9 @@ enum ChainRestrictions {
         guard allows(anyOf: certificateSigning, in: .X509ExtensionID.keyUsage) else {
             return "has a key usage that lacks keyCertSign"
         }
+        let basicConstraints = try? certificate.extensions.basicConstraints
+        let isMarked = basicConstraints != nil && basicConstraints != .notCertificateAuthority
         // Only a root from before extensions existed may sign without being marked as an authority.
-        let isMarked = ![nil, .notCertificateAuthority].contains(try? certificate.extensions.basicConstraints)
         guard isMarked || (certificate.version == .v1 && isLast && certificate.isSelfIssued) else {
             return "is not marked as a CA"
         }
@@ -93,7 +95,8 @@ enum ChainRestrictions {
     private static func problem(
         with constraints: NameConstraints, server: Certificate, intermediates: ArraySlice<Certificate>
     ) -> String? {
-        // These can be common names, which need not be host names.
+        // A certificate without DNS names supplies its common names instead. Those can be any text, so keep only the
+        // ones that look like host names.
         let hosts = server.hostNames.filter { $0.contains(".") && !$0.contains(" ") }.map(GeneralName.dnsName)
         // RFC 5280 exempts self-issued intermediates.
         let constrained = [server] + intermediates.filter { !$0.isSelfIssued }

@@ -15,7 +15,8 @@ enum EquivalentChain {
     static func make(from chain: [Certificate]) -> [Certificate]? {
         let links = zip(chain, chain.dropFirst())
         let needsCopy = links.contains { issued, issuer in
-            issued.isRelabelled || supportedConstraints(of: issuer) != nil
+            // Decoding relabels a signature whose algorithm swift-certificates lacks.
+            issued.isRelabelled || hasUnsupportedConstraints(issuer)
         }
         guard needsCopy, hasValidSignatures(chain) else { return nil }
         let keys = chain.map { _ in Certificate.PrivateKey(Curve25519.Signing.PrivateKey()) }
@@ -23,7 +24,7 @@ enum EquivalentChain {
             // The last copy signs itself.
             let issuer = min(index + 1, chain.count - 1)
             var extensions = original.extensions
-            if let constraints = supportedConstraints(of: original) {
+            if let constraints = reducedConstraints(of: original) {
                 let isEmpty = constraints.permittedSubtrees.isEmpty && constraints.excludedSubtrees.isEmpty
                 extensions[oid: .X509ExtensionID.nameConstraints] =
                     isEmpty ? nil : try .init(constraints, critical: true)
@@ -36,8 +37,12 @@ enum EquivalentChain {
         }
     }
 
-    /// Returns `nil` if swift-certificates can evaluate all of the certificate's name constraints.
-    private static func supportedConstraints(of certificate: Certificate) -> NameConstraints? {
+    private static func hasUnsupportedConstraints(_ certificate: Certificate) -> Bool {
+        reducedConstraints(of: certificate) != nil
+    }
+
+    /// Returns the name constraints that swift-certificates can evaluate, or `nil` if the certificate has no others.
+    private static func reducedConstraints(of certificate: Certificate) -> NameConstraints? {
         guard let all = try? certificate.extensions.nameConstraints else { return nil }
         let supported = NameConstraints(
             permittedSubtrees: all.permittedSubtrees.filter(\.isSupportedByVerifier),

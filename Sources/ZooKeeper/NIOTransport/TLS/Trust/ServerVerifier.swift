@@ -49,10 +49,14 @@ struct ServerVerifier: Sendable {
                 failure = failure ?? restriction
                 continue
             }
+            // If swift-certificates cannot evaluate a signature or a name constraint, it validates a copy without them.
+            // The checks above have covered both.
             switch await Self.validate(EquivalentChain.make(from: chain) ?? chain) {
             case .validCertificate:
                 guard settings.verifiesHostName else { return }
                 guard host.isListed(in: chain[0]) else { throw .serverCertificateDoesNotList(host.text) }
+                // The validation has compared the constraints only with the certificate's names, but a wildcard among
+                // those can cover an excluded host.
                 for authority in chain.dropFirst() {
                     try authority.dnsConstraints.check(host) { authority.subject.text }
                 }
@@ -76,10 +80,14 @@ struct ServerVerifier: Sendable {
         return await verifier.validate(leaf: chain[0], intermediates: CertificateStore(custom: intermediates))
     }
 
+    /// Returns why swift-certificates has rejected `chain`, or `nil` if the reason is unknown.
+    ///
+    /// - Parameter violation: The first one that it has reported. It reports none for an unknown critical extension.
     private static func explain(_ violation: CertificateValidationResult.PolicyFailure?, _ chain: [Certificate])
         -> ConnectionFailure?
     {
         if let violation {
+            // The reason can contain the full descriptions of certificates, so shorten each to its subject.
             let reason = violation.chain.reduce("\(violation.policyFailureReason)") {
                 $0.replacing("\($1)", with: "'\($1.subject.text)'")
             }

@@ -46,7 +46,8 @@ struct TrustStore: Sendable {
                 }
             }
         }
-        let sent = TrustStore(Array(others.prefix(2 * Self.maximumChainLength)), trustsIntermediates: false)
+        let maximumSentCertificates = 2 * Self.maximumChainLength
+        let sent = TrustStore(Array(others.prefix(maximumSentCertificates)), trustsIntermediates: false)
         let isTrustedItself = self[own.subject].contains { $0.bytes == own.bytes && trusts($0, path[0]) }
         if isTrustedItself { result.chains = [path] }
         while path.count < Self.maximumChainLength, !result.top.isRoot {
@@ -62,7 +63,8 @@ struct TrustStore: Sendable {
 
             // A server cannot replace a trusted issuer with a less restricted copy, unless that issuer has expired.
             let trustedAndCurrent = trusted.filter { $0.validityFailure == nil }
-            let excludedKeys = deniedKeys + (path.dropFirst() + trustedAndCurrent).map(\.publicKey)
+            let issuersInPath = path.dropFirst()
+            let excludedKeys = deniedKeys + (issuersInPath + trustedAndCurrent).map(\.publicKey)
             let sentIssuers = issuers(among: sent[result.top.issuer])
             let storedIntermediates = stored.filter { !trusts($0.entry, $0.certificate) }
             let intermediates = (sentIssuers + storedIntermediates).map(\.certificate).filter {
