@@ -10,11 +10,12 @@ struct BlockingChannel {
     /// Plaintext that has been received but not returned yet.
     private(set) var unread: [UInt8] = []
 
-    /// Waits for the TCP connection, and then performs the TLS handshake if the channel has a TLS engine.
+    /// Waits for the TCP connection, and then performs the TLS handshake if the channel has a TLS engine. If there is a
+    /// `client` socket, its peer can abandon the waits by closing it.
     func connect() throws(ConnectionFailure) {
         try channel.socket.wait(forWriting: true, until: deadline, whileOpen: client)
         let number = channel.socket.pendingError
-        guard number == 0 else { throw explainClosure(ConnectionFailure(number: number)) }
+        guard number == 0 else { throw explainIfClosedBeforeTLSResponse(ConnectionFailure(number: number)) }
         guard let tls = channel.tls else { return }
         do {
             while try !tls.advanceHandshake() {
@@ -25,7 +26,7 @@ struct BlockingChannel {
         } catch {
             // Send the alert, so that the server's log shows the cause too.
             channel.flush()
-            throw explainClosure(error)
+            throw explainIfClosedBeforeTLSResponse(error)
         }
     }
 
@@ -65,7 +66,7 @@ struct BlockingChannel {
         onProgress()
     }
 
-    private func explainClosure(_ failure: ConnectionFailure) -> ConnectionFailure {
+    private func explainIfClosedBeforeTLSResponse(_ failure: ConnectionFailure) -> ConnectionFailure {
         failure.isClosedByServer && channel.tls != nil && !channel.hasReceivedData
             ? failure.asUnansweredHandshake : failure
     }

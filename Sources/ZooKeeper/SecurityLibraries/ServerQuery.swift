@@ -51,6 +51,7 @@ package enum ServerQuery {
         }
         for (address, _) in race.pending { race.record(.timedOut, at: address) }
         let code = race.failures.compactMap(\.code).first ?? .connectionLost
+        // Without a failure, no address was tried, because the deadline passed during the caller's lookup.
         let detail = race.failures.isEmpty ? "the DNS lookup took too long" : race.failures.summary
         throw ZooKeeperError(code, operation: "connect", detail: detail)
     }

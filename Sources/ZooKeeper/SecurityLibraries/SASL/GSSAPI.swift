@@ -45,6 +45,7 @@ extension GSSAPI {
     @discardableResult
     func check(_ call: (UnsafeMutablePointer<UInt32>) -> UInt32) throws(KerberosError) -> Bool {
         var minor: UInt32 = 0
+        // The library must not be used while the process exits, so the gate then blocks this thread indefinitely.
         let major = KerberosExitGate.call { call(&minor) }
         // The upper half of a major status has the errors, and the lower half has flags; see RFC 2744, section 3.9.1.
         let hasFailed = major >> 16 != 0

@@ -47,7 +47,8 @@ struct KerberosLogin: Sendable {
         return try? KerberosContext(library, tickets.source.existingCredential(in: cache), target)
     }
 
-    /// Returns a context that uses a ticket from the source. This call can block until the KDC has responded.
+    /// Returns a context that uses a ticket from the source, which is the keytab or else the default credential cache.
+    /// This call can block until the KDC has responded.
     func contextWithNewTicket(for target: KerberosTarget) throws(KerberosError) -> KerberosContext {
         let source = currentSource()
         let credential: KerberosSource.Credential
@@ -61,8 +62,10 @@ struct KerberosLogin: Sendable {
             return context
         }
         let context = try KerberosContext(library, credential.handle, target)
-        // The principal is known only now, because the library chooses among several caches by the server's name.
+        // The principal is known only now, because the library chooses among several caches by the server's name. The
+        // first ticket fixes the client's principal, and `adopt` rejects any other afterwards.
         let tickets = try adopt(source.principal(of: credential.handle), from: source)
+        // Only later handshakes need the saved ticket, so a failure to save it does not fail this one.
         if let cache = try? source.save(credential) { tickets.record(cache, for: target, expiry: context.expiry) }
         return context
     }

@@ -49,6 +49,12 @@ final class KerberosTickets: Sendable {
 
     func discardTicket(for target: KerberosTarget) { update(target) { $0.schedule.recordRejection(now: .now) } }
 
+    /// Schedules a retry, and returns how many consecutive failures have preceded this one.
+    private func recordFailure(for target: KerberosTarget) -> Int {
+        let previousEntry = update(target) { $0.schedule.recordFailure(now: .now) }
+        return previousEntry.schedule.failures
+    }
+
     /// Returns the previous entry, so that its cache is destroyed outside the lock.
     @discardableResult private func update(_ target: KerberosTarget, _ change: @Sendable (inout Entry) -> Void) -> Entry
     {
@@ -69,6 +75,7 @@ final class KerberosTickets: Sendable {
     /// Renews the tickets that are due, and schedules the next check.
     private func check(_ scope: SASLScope) {
         let hostsOfOpenClient = scope.hosts.withLock { $0 }
+        // Without an open client, the checks end.
         guard let hosts = hostsOfOpenClient() else { return }
         let targets = Set(hosts.map { KerberosTarget(server, host: $0) })
         let now = Uptime.now
@@ -78,6 +85,7 @@ final class KerberosTickets: Sendable {
             let nextCheck = requestTimes.reduce(now + Self.checkInterval, min)
             return scheduleCheck(at: nextCheck, scope)
         }
+        // A renewal can block until the KDC has responded. The immediate check after it finds the next due time.
         DetachedThread.start("zk-kerberos") { [self] in
             renew(due, scope.logger)
             removeExpiredEntries(except: targets, at: now)
@@ -101,7 +109,7 @@ final class KerberosTickets: Sendable {
                 let context = try KerberosContext(source.library, credential.handle, target)
                 record(try source.save(credential), for: target, expiry: context.expiry)
             } catch {
-                let earlierFailures = update(target) { $0.schedule.recordFailure(now: .now) }.schedule.failures
+                let earlierFailures = recordFailure(for: target)
                 // Log only the first of several consecutive failures.
                 guard earlierFailures == 0 else { continue }
                 logger?.report(

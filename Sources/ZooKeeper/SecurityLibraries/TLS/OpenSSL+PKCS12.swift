@@ -3,9 +3,8 @@ internal import CZooKeeperSupport
 import _ZooKeeperMutex
 
 extension OpenSSL {
-    /// A library context that also has the algorithms with which Java encrypted PKCS #12 stores until 2021. It is
-    /// created on first use and never freed. Its address is stored, because a pointer is not `Sendable`.
-    private static let legacyContext = Locked<Int?>(nil)
+    /// The address of the context that `makeLegacyContext()` has created, because a pointer is not `Sendable`.
+    private static let legacyContextAddress = Locked<Int?>(nil)
 
     /// Returns the contents of a PKCS #12 store as PEM, or `nil` if the file has another format.
     func convertPKCS12(_ file: CertificateFile, password: String) throws(ConnectionFailure) -> [UInt8]? {
@@ -49,8 +48,10 @@ extension OpenSSL {
         return drain(text)
     }
 
+    /// Returns a library context that also has the algorithms with which Java encrypted PKCS #12 stores until 2021. It
+    /// is created on first use and never freed. OpenSSL 1.1 has no library contexts, so the result is then `nil`.
     private func makeLegacyContext() -> UnsafeMutableRawPointer? {
-        let address = Self.legacyContext.withLock { address in
+        let address = Self.legacyContextAddress.withLock { address in
             if address == nil, let context = self.OSSL_LIB_CTX_new?() {
                 for provider in ["default", "legacy"] { _ = self.OSSL_PROVIDER_load?(context, provider) }
                 address = Int(bitPattern: context)

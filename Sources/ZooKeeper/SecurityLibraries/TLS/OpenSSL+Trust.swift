@@ -16,7 +16,8 @@ extension OpenSSL {
             : self.X509_VERIFY_PARAM_set1_host(parameters, host.text, 0) == 1
     }
 
-    /// Throws unless every authority in a verified chain may issue a certificate for `host`.
+    /// Throws unless every authority in a verified chain may issue a certificate for `host`. OpenSSL compares name
+    /// constraints only with the names in a certificate, where a wildcard, for example, can cover an excluded host.
     func checkConstraints(of chain: UnsafeRawPointer?, on host: TLSHostName) throws(ConnectionFailure) {
         let nameConstraints: Int32 = 666
         for authority in elements(of: chain).dropFirst() {
@@ -67,6 +68,7 @@ extension OpenSSL {
         let forServers: Int32 = 3
         let rejected: Int32 = 2
         let isDistrusted = self.X509_check_trust(issuer, forServers, 0) == rejected
+        // Linking a distrusted issuer makes OpenSSL reject the chain, which the server's copy must not prevent.
         if isDistrusted { return true }
         let serverHasCurrentCopy = sent.contains { isCurrent($0) && hasSigned($0) }
         return !serverHasCurrentCopy

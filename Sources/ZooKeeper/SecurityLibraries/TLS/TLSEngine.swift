@@ -54,6 +54,8 @@ final class TLSEngine {
         let isComplete = try perform { library.SSL_connect(connection) } > 0
         guard settings.verifiesHostName else { return isComplete }
         do {
+            // Check after every step, because OpenSSL verifies the chain before the handshake is complete. A chain that
+            // it has not verified yet is empty here, and passes.
             try library.checkConstraints(of: library.SSL_get0_verified_chain(connection), on: host)
         } catch {
             // OpenSSL has already prepared its response, which can include the client's certificate.

@@ -44,7 +44,11 @@ final class TrustContext: @unchecked Sendable {
     let pointer: OpaquePointer
     private let library: OpenSSL
 
-    /// Returns the context for the current contents of the authority file. This call can block.
+    /// Returns the context for the current contents of the authority file, or of the system's trust store if no file is
+    /// configured. This call can block.
+    ///
+    /// Creating a context is slow, so the process caches it in a slot for the file's path and password, together with
+    /// the source that it was made from. Concurrent handshakes wait for one result on the slot's own lock.
     static func shared(for settings: TLS, library: OpenSSL) throws(ConnectionFailure) -> TrustContext {
         let slot = slots.withLock { slots in
             let index = slots.firstIndex {
@@ -73,6 +77,8 @@ final class TrustContext: @unchecked Sendable {
         }
     }
 
+    /// Returns a value that changes with the system's trust store, so that a cached context can be replaced. OpenSSL
+    /// reads the directories on demand, so their modification times stand in for their contents.
     private static func systemSource(_ library: OpenSSL) -> Source {
         func path(_ variable: String, or standard: UnsafePointer<CChar>?) -> String {
             (UnsafePointer(getenv(variable)) ?? standard).map { String(cString: $0) } ?? ""
@@ -154,7 +160,8 @@ final class TrustContext: @unchecked Sendable {
         library.OPENSSL_sk_sort(library.X509_STORE_get0_objects(store))
     }
 
-    /// Makes OpenSSL call `mayLink` for each issuer that it considers for a chain.
+    /// Makes OpenSSL call `mayLink` for each issuer that it considers for a chain. OpenSSL tries only one issuer, so
+    /// that function rules out those that are bound to fail.
     private func installIssuerCheck() {
         // A C function cannot capture the library, so each version needs its own function.
         if library.isVersion1 {
