@@ -125,11 +125,15 @@ struct Behavior {
         forBodyError error: any Error, loss: LockError?, wasCancelled: Bool, on path: NodePath
     ) -> any Error {
         if let loss, error.isCancellation { return loss }
+        // The behaviour version `.v1` passes on all other errors unchanged.
         guard !isV1 else { return error }
+        var isCallerStopping: Bool { Task.isCancelled || client.isShuttingDown || ServiceShutdown.hasBegun }
         // Database drivers and HTTP clients report a cancellation with errors of their own.
-        let isStopped = wasCancelled && (Task.isCancelled || client.isShuttingDown || ServiceShutdown.hasBegun)
+        let isStopped = wasCancelled && isCallerStopping
         // A cancellation must not hide the loss of a nested lock.
         let countsAsCancellation = isStopped && (error as? LockError)?.category != .lost
+        // With neither, the caller gets the body's error, although `untyped` may turn one that reports a cancellation
+        // or a shutdown into `CancellationError`.
         guard loss != nil || countsAsCancellation else { return untyped(error) }
         // The caller will not see the body's error, so log it unless it only repeats the cancellation or the loss.
         let repeatsLoss = loss != nil && error as? LockError == loss

@@ -29,6 +29,7 @@ extension Owner {
     public static func withLabel<R>(
         _ label: String?, isolation: isolated (any Actor)? = #isolation, _ operation: () async throws -> R
     ) async rethrows -> R {
+        // Until a process sets its first label, its lock calls skip the lookup of the task-local value.
         hasTaskLabels.store(true, ordering: .relaxed)
         return try await $taskLabel.withValue(label) {
             // A closure runs on an isolated parameter's actor only if it captures that parameter.

@@ -56,7 +56,9 @@ public struct QueueEntry: Hashable, Sendable {
         version = stat.version
         owner = data.flatMap(Owner.init)
         revocation = data.flatMap(RevocationRequest.init(contenderData:))
-        identifier = owner == nil && revocation == nil ? data.flatMap(Self.text) : nil
+        // Curator's revocation request replaces the data, so it is neither an owner record nor a description.
+        let mayBeForeignDescription = owner == nil && revocation == nil
+        identifier = mayBeForeignDescription ? data.flatMap(Self.text) : nil
     }
 
     /// Returns another library's data as human-readable text. Returns `nil` if the data is empty, too long or not
