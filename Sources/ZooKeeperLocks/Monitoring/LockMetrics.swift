@@ -26,6 +26,9 @@ final class LockMetrics: Sendable {
 
     /// Returns the metrics of the lock at `path`, creating them on first use. They are reported to the client's
     /// backend, or to the current backend if the client was created without one.
+    ///
+    /// Elections and jobs, which are long-running, are identified by their paths. Other locks are identified by their
+    /// names, because an application may have one path per customer.
     static func of(_ recipe: RecipeKind, named name: String?, at path: NodePath, _ client: ZooKeeperClient)
         -> LockMetrics?
     {

@@ -4,8 +4,6 @@ import ZooKeeper
 internal import CoreMetrics
 
 /// The instruments of one lock name, election or job, shared by all clients of a backend.
-///
-/// Elections and jobs have only the instruments that are meaningful for them, and their own metric names.
 final class LockSeries: Sendable {
     let waiting: MetricsBackend.Gauge
     let held: MetricsBackend.Gauge?
@@ -19,6 +17,9 @@ final class LockSeries: Sendable {
     /// The terms of an election that ended with an error of their work.
     let failures: Counter?
 
+    /// Elections and jobs, which are long-running, have their own metric names, and only the instruments that are
+    /// meaningful for them.
+    ///
     /// Every counter is created now, because a monitoring system cannot see an increase in a series that is new.
     ///
     /// - Parameter name: The lock's name, or the path of an election or a job.
@@ -77,6 +78,7 @@ struct LockTotals: Sendable {
     let holds: Timer
     let waits: [ObservedWait.Outcome: Timer]
 
+    /// Creates the totals, which add up the locks that report to `backend`.
     init(_ backend: MetricsBackend) {
         let factory = backend.factory
         waiting = backend.gauge("zookeeper.lock.waiting")

@@ -30,6 +30,8 @@ struct LossLogLimiter {
     private var loggedTotal = 0
     private var counted: [Kind: Int] = [:]
 
+    /// Decides whether a lost lock gets a warning of its own. Each window of time allows a limited number of them, both
+    /// in total and for each group. Further losses are only counted, so that a later summary can report them together.
     mutating func record(_ cause: LossCause, in group: Group, at now: Uptime) -> Verdict {
         let needsNewWindow = windowEnd.map { $0 <= now } ?? true
         if needsNewWindow {

@@ -23,6 +23,9 @@ final class ObservedHold: Sendable {
         #endif
     }
 
+    /// Records the end of the hold in the lock's own series, and in the totals of all locks. Apart from their losses,
+    /// elections and jobs are not part of the totals.
+    ///
     /// - Parameter loss: Why the hold was lost, or `nil` if it was released.
     func ended(by loss: LossReason?) {
         #if MetricsSupport

@@ -39,6 +39,7 @@ final class ObservedWait: Sendable {
         return span == nil && lockQueue.metrics == nil ? nil : ObservedWait(lockQueue, span)
     }
 
+    /// Counts the wait in the lock's own series, and in the totals of all locks, which omit elections and jobs.
     private init(_ lockQueue: LockQueue, _ span: LockSpan?) {
         self.span = span
         #if MetricsSupport
@@ -80,6 +81,8 @@ final class ObservedWait: Sendable {
         #endif
     }
 
+    /// Records the wait's end in the lock's own series, and in the totals of all locks, which omit elections and jobs.
+    ///
     /// - Parameter outcome: How the wait ended, or `nil` to remove it from the gauges without counting it.
     private func record(_ outcome: Outcome?, isHandover: Bool) {
         #if MetricsSupport
@@ -92,7 +95,8 @@ final class ObservedWait: Sendable {
         guard let outcome else { return }
         series.calls[outcome]?.increment()
         if isHandover { series.contended?.increment() }
-        if outcome == .acquired || outcome == .timedOut { series.waits?.recordNanoseconds(nanoseconds) }
+        let isFullWait = outcome == .acquired || outcome == .timedOut
+        if isFullWait { series.waits?.recordNanoseconds(nanoseconds) }
         guard metrics.isPartOfTotals else { return }
         if isHandover { metrics.totals.handovers.increment() }
         metrics.totals.waits[outcome]?.recordNanoseconds(nanoseconds)

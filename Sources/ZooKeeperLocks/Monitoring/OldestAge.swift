@@ -33,6 +33,8 @@ final class OldestAge: Sendable {
         TimerThread.shared.schedule(at: .now + MetricsBackend.samplingInterval) { self.sample() }
     }
 
+    /// Sets the meter to the age of the oldest current hold or wait, in seconds. If there is none, sets it to 0 and
+    /// stops sampling until ``add(_:)`` is called again.
     private func sample() {
         let oldest = state.withLock { state in
             var oldest: Uptime?
