@@ -36,8 +36,8 @@ extension AdmissionQueue {
     /// Whether calls are waiting only for the window.
     var hasBacklog: Bool { !lines.byGroup.isEmpty && shortage == nil }
 
-    /// Returns the calls to consider. The oldest and the deepest go first in turns, and every 16th turn rotates among
-    /// the parent paths.
+    /// Returns the queued calls to consider for admission, in order. The oldest and the most deeply nested go first in
+    /// turns, and every 16th turn rotates among the parents of the locks' paths.
     mutating func candidates() -> [Place] {
         var heads = Self.heads(of: &lines.byGroup, calls)
         let isTurnOfDeepest = lines.turn % 2 == 1
@@ -48,7 +48,8 @@ extension AdmissionQueue {
         }
         let isTurnOfRotation = lines.turn % 16 == 15
         if isTurnOfRotation, removedRule != .rotation, let head = headOfRotation() { heads.insert(head, at: 0) }
-        // The call that lacks room gets the first chance to use any that has become free.
+        // The `shortage` is a call whose znodes did not fit into `maximumEphemeralBytes`. It gets the first chance to
+        // use any bytes that have become free.
         if let shortage { heads.insert(shortage.place, at: 0) }
         return heads
     }
@@ -64,7 +65,8 @@ extension AdmissionQueue {
         return nil
     }
 
-    /// Puts a queued call in the line of `lock`, or else among the candidates.
+    /// Puts a queued call in the *line* of the calls that wait in the client for `lock`, or else among the
+    /// *candidates*, from which the next call to admit is chosen.
     mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, wakesNext: Bool = true) {
         guard let call = calls[ticket] else { return }
         // Counting the move invalidates the earlier places of the call, so they need not be removed from their lines.
@@ -76,7 +78,8 @@ extension AdmissionQueue {
         if let lock {
             lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place)
         } else {
-            // A late call stays out of the rotation, because that would let it pass older calls again.
+            // A late call was sent to the back because it would probably expire. It stays out of the rotation among the
+            // parent paths, because that would let it pass older calls again.
             lines.addCandidate(place, parent: call.isLate ? nil : call.parentLine)
         }
         if shortage?.place.ticket == ticket { shortage = nil }

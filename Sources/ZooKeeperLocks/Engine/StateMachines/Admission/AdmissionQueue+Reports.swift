@@ -28,14 +28,16 @@ extension AdmissionQueue {
         var ahead = call.contendersAhead
         if call.stage == .queued {
             let lock = call.awaitedLock.flatMap { locks[$0] }
-            // During a shortage, one waiter can be enough to keep a call here, so the lock is the cause only if it has
-            // more.
+            // The `shortage` is a queued call that lacks *room*: its znodes do not fit into `maximumEphemeralBytes`.
+            // While there is one, a single waiter can be enough to keep a call here, so the lock is the cause only if
+            // it has more.
             if let lock, shortage == nil || lock.waiters > 1 {
                 // Readers and requests for permits also wait for a long queue of contenders that do not block them.
                 let isBusy = call.demand.kind == .exclusive || max(ahead, contenders(aheadOf: call)) > 0
                 return isBusy ? .contenders(max(1, lock.count)) : .backlog
             }
-            // While the window is full, the shortage is the cause only for the call that lacks room.
+            // While too many entries are in flight (the window is full), the shortage is the cause only for the call
+            // that lacks room.
             if let shortage, window.hasRoom || shortage.place.ticket == ticket {
                 let problem = "the timeout expired while the call waited for room, and the first waiting call needs "
                 return .noRoom(noRoomFailure(problem + "\(neededBytes) bytes", conditions))
@@ -75,9 +77,12 @@ extension AdmissionQueue {
         return RequestFailure(.tooManyEphemeralNodes, wasNeverSent: true, detail: detail)
     }
 
+    /// Returns the warning that calls have waited in the client for long. It lists the largest users of
+    /// `maximumEphemeralBytes`.
     func warning(_ conditions: AdmissionConditions) -> (message: String, metadata: Logger.Metadata) {
         var usage = ["batch claims and other ephemeral znodes": conditions.countedBytes]
         calls.forEach { _, call in
+            // A `queued` call has no znodes yet, and those of a `counted` one are part of `countedBytes`.
             guard call.stage != .queued, call.stage != .counted else { return }
             let role = (call.level > 0 ? "nested " : "") + (call.stage == .settled ? "holders" : "waiters")
             let parent = call.demand.path.parent ?? .root
@@ -85,8 +90,9 @@ extension AdmissionQueue {
                 call.demand.bytes
         }
         let largest = usage.filter { $0.value > 0 }.sorted { $0.value > $1.value }.prefix(3)
+        let noCallLacksRoom = shortage == nil
         let message =
-            shortage == nil
+            noCallLacksRoom
             ? "lock calls are waiting in the client, because they arrive faster than the servers can handle them"
                 + " or their lock can be granted; pass timeouts, and set maximumWaitingCalls"
             : "lock calls are waiting for room, because the next one would take the session too close to "

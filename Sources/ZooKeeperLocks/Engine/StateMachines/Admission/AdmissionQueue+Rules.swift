@@ -10,10 +10,12 @@ extension AdmissionQueue {
 
     enum Obstacle: Hashable { case noRoom, lock(Int) }
 
-    /// Returns what keeps the call in the client, or `nil` if it may enter.
+    /// Returns what keeps the call in the client, or `nil` if it may enter. A call lacks *room* if its znodes would
+    /// take the session too close to `maximumEphemeralBytes`.
     mutating func obstacle(for call: Call, _ conditions: AdmissionConditions) -> Obstacle? {
         let fits = hasRoom(for: call, conditions)
-        // A shortage is examined after every release, which must not visit all locks of a large call.
+        // A queued call that lacks room, the `shortage`, is examined after every release, which must not visit all
+        // locks of a large call.
         let examinesLocks = fits || shortage == nil
         // If the caller holds a share of the lock, only the servers' queue can show whether it would deadlock.
         if examinesLocks, call.demand.waits, !call.demand.caller.holdsRequestedLock,
@@ -30,13 +32,15 @@ extension AdmissionQueue {
         let lock = locks[id] ?? Contenders()
         let isBusy = call.demand.kind == .exclusive ? lock.count > 0 : lock.exclusive + lock.waiters > 0
         // Keep the order of the calls that await this lock in the client. A call passes one only if the lock is not
-        // busy for it, it belongs to another group, and it would not prolong the wait of a writer.
+        // busy for it, it belongs to another group (by size and level of nesting), and it would not prolong the wait of
+        // a writer.
         for head in heads(awaiting: id) where head.arrival < call.arrival && removedRule != .lockOrder {
             let isWriter = calls[head.ticket]?.demand.kind == .exclusive
             if isBusy || head.group == call.group || (isWriter && lock.count > 0) { return true }
         }
         guard isBusy, removedRule != .busyLocks else { return false }
-        // A nested call must not take the reserve only to wait, because the lock's holder may need it.
+        // Part of `maximumEphemeralBytes` is a reserve for nested calls. Such a call must not take it only to wait,
+        // because the lock's holder may need it.
         if call.level > 0, room(after: call.demand.bytes, conditions.countedBytes) < reserve(atLevel: 0) { return true }
         // A multi-lock waits for only one of its queues to shorten, because they may never all be short at once.
         guard lock.waiters > 0, id == (call.awaitedLock ?? id), removedRule != .waiterLimit else { return false }
@@ -48,12 +52,13 @@ extension AdmissionQueue {
         if lacksWatchesForWaiters(conditions) { return true }
         // Such a call usually ends with another holder's result, so one waiter in the queue is enough.
         if call.demand.sharesResult { return true }
-        let isRoomScarce = waitingBytes >= limit / 2 || overtakesShortage(call)
-        if isRoomScarce { return true }
-        // Every entry lists its queue, so a long one that is known to be contended is refilled in batches.
-        if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.exclusive + lock.blocked > 0 {
-            return true
-        }
+        // A waiter's znodes count towards `maximumEphemeralBytes`. Leave those bytes to other calls if waiters take
+        // many already, or if this call would pass a queued one whose znodes do not fit (the `shortage`).
+        let waitersTakeHalfOfLimit = waitingBytes >= limit / 2
+        if waitersTakeHalfOfLimit || overtakesShortage(call) { return true }
+        // Every entry lists its queue, so calls stay out of a long one. They are woken when half of its waiters have
+        // left, and so refill it in batches.
+        if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.isKnownToBeContended { return true }
         // Eight waiters keep a lock in use. More would only lengthen every listing, and then expire in the queue,
         // unless they have at least twice the timeout of the call that has expired there.
         guard lock.waiters >= 8, let timeout = call.demand.timeout else { return false }
@@ -76,7 +81,8 @@ extension AdmissionQueue {
 
     func room(after bytes: Int, _ countedBytes: Int) -> Int { limit - countedBytes - reservedBytes - bytes }
 
-    /// Returns whether the call's znodes fit. Each level of nesting normally leaves a reserve for the deeper ones.
+    /// Returns whether the call's znodes fit into `maximumEphemeralBytes`. Each level of nesting normally leaves a
+    /// *reserve* free for the deeper ones, so that holders can still acquire further locks.
     private func hasRoom(for call: Call, _ conditions: AdmissionConditions) -> Bool {
         let free = room(after: call.demand.bytes, conditions.countedBytes)
         let isOuter = call.level == 0
@@ -85,8 +91,9 @@ extension AdmissionQueue {
         let outerBytes = bytesByLevel[0] + conditions.countedBytes + call.demand.bytes
         if isOuter, outerBytes <= quarterOfReserve, free >= quarterOfReserve, bytesByLevel[1] > 0 { return true }
 
-        // The calls that pass a shortage share its allowance, which is at most a quarter of the reserve. Other outer
-        // calls ignore their bytes, and so never wait for a call that has passed them.
+        // The `shortage` is a queued call that does not fit yet. The calls that pass it share its allowance, which is
+        // at most a quarter of the reserve. Other outer calls ignore their bytes, and so never wait for a call that has
+        // passed them.
         let isPassing = overtakesShortage(call)
         if isPassing, passedBytes + call.demand.bytes > (shortage?.allowance ?? 0) { return false }
         let ignoredBytes = isOuter && !isPassing ? passedBytes : 0
@@ -96,7 +103,9 @@ extension AdmissionQueue {
         // One call at a time may exceed the share of its level, which may be too small for it. For an outer claim, the
         // znodes of earlier batches count as other calls, although they no longer have a reservation.
         let batchBytes = call.demand.kind == .claim && isOuter ? conditions.countedBytes : 0
-        return free >= 0 && bytesByLevel[call.level...].reduce(batchBytes, +) <= ignoredBytes
+        guard free >= 0 else { return false }
+        let otherBytesAtThisLevelOrDeeper = bytesByLevel[call.level...].reduce(batchBytes, +)
+        return otherBytesAtThisLevelOrDeeper <= ignoredBytes
     }
 
     /// A quarter of the room that outer calls leave free for nested ones.

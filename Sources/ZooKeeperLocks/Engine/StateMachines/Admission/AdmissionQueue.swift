@@ -48,6 +48,9 @@ struct AdmissionQueue<Waiter> {
         var blocked = 0
         /// The timeout of a call that has expired since the lock's queue became long.
         var expiredTimeout: Duration?
+
+        /// Whether one of the calls is exclusive, or has found the lock held.
+        var isKnownToBeContended: Bool { exclusive + blocked > 0 }
     }
 
     /// A call that lacks room. Calls up to `level` may pass it only while they hold at most `allowance` bytes.
@@ -123,7 +126,8 @@ struct AdmissionQueue<Waiter> {
             guard var call = calls[ticket], let waiter = call.waiter else { continue }
             switch obstacle(for: call, conditions) {
             case .noRoom where call.demand.waits:
-                // The first call that lacks room limits how far the later ones may pass it.
+                // The call's znodes do not fit into `maximumEphemeralBytes` yet. The first such call becomes the
+                // `shortage`, which limits how far the later ones may pass it.
                 if shortage == nil { shortage = shortage(of: call, at: place) }
                 continue
             case .noRoom:
@@ -154,6 +158,8 @@ struct AdmissionQueue<Waiter> {
     }
 
     private mutating func admitQueued(_ call: inout Call, _ ticket: Ticket, _ conditions: AdmissionConditions) {
+        // The calls that pass one whose znodes do not fit yet (the `shortage`) may together take only a limited number
+        // of bytes, so theirs are counted.
         call.hasPassed = overtakesShortage(call)
         call.waiter = nil
         call.since = conditions.now
@@ -203,6 +209,9 @@ struct AdmissionQueue<Waiter> {
     }
 
     /// Changes the stage of a call, and every count that depends on it.
+    ///
+    /// An admitted call is `entering` until it holds its lock (`settled`) or has to wait for it (`waiting`). Bytes are
+    /// reserved for its znodes until it is `counted`, which means that it has ended or that the session counts them.
     private mutating func count(_ call: inout Call, as stage: Stage, _ conditions: AdmissionConditions) {
         let old = call.stage
         let bytes = call.demand.bytes
@@ -217,8 +226,10 @@ struct AdmissionQueue<Waiter> {
         let waitingChange = change(upTo: .waiting)
         let admittedChange = change(upTo: .settled)
         call.stage = stage
+        // The bytes that a batch claim has drawn for its znodes have left the reservation already.
         reservedBytes += admittedChange * (bytes - call.drawnBytes)
         bytesByLevel[call.level] += admittedChange * bytes
+        // The window limits how many calls are entering concurrently.
         if enteringChange > 0 { window.begin(weight: call.demand.weight) }
         if enteringChange < 0 {
             window.end(weight: call.demand.weight, timeout: timeout?.length, hasBacklog: hasBacklog, conditions)
@@ -234,17 +245,17 @@ struct AdmissionQueue<Waiter> {
         let stopsWaiting = waitingChange < 0
         let expiredTimeout = timeout.flatMap { stopsWaiting && $0.end <= conditions.now ? $0.length : nil }
         let longQueueLength = longQueueLength
-        /// Updates the counts of one lock, and returns whether its queue is short enough for the calls in its line.
-        ///
-        /// - Parameter hasLine: Whether calls are waiting in the client for this lock.
+        /// Updates the counts of one lock, and returns whether its queue on the servers is short enough for the calls
+        /// in its *line*, which are waiting for it in the client.
         func updateCounts(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
             var lock = entry ?? Contenders()
             lock.count += admittedChange
             lock.waiters += waitingChange
             lock.blocked += waitingChange - enteringChange
             if isExclusive { lock.exclusive += admittedChange }
-            // A queue that the calls keep from growing counts as long until half of it has left.
-            let isLong = lock.waiters >= longQueueLength / (avoidsLongQueue && hasLine ? 2 : 1)
+            // If calls stay in the client to keep the queue from growing, it counts as long until half of it has left.
+            let isRefilledInBatches = avoidsLongQueue && hasLine
+            let isLong = lock.waiters >= longQueueLength / (isRefilledInBatches ? 2 : 1)
             // A timeout that has expired in a long queue keeps similar calls out, until the queue is short and the line
             // is empty.
             if isLong {

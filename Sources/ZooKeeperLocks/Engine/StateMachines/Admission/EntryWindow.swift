@@ -19,7 +19,8 @@ struct EntryWindow {
 
     mutating func begin(weight: Int) { inFlight += weight }
 
-    /// Records that an entry has ended, and adapts the size of the window to the latency of writes.
+    /// Records that an entry has ended, and adapts the *window*, which limits the entries in flight, to the latency of
+    /// writes. Heartbeats wait behind those entries, so the window shrinks if writes queue for too long.
     ///
     /// - Parameters:
     ///   - timeout: The timeout of the call.
@@ -29,7 +30,8 @@ struct EntryWindow {
         // The next burst may find slower servers than the last one did.
         if inFlight == 0, !hasBacklog { size = min(size, Self.initialSize) }
         guard let latency = conditions.writeLatency else { return }
-        // Once the baseline is known, only a backlog moves the window away from its initial size.
+        // The baseline is the latency of a write that does not queue. Once it is known, only a backlog moves the window
+        // away from its initial size.
         guard hasBacklog || size != Self.initialSize || baseline == nil else { return }
         let fastest = min(baseline ?? latency, latency)
         baseline = fastest

@@ -19,11 +19,14 @@ struct WaitLimit {
     /// Set only by the simulation, which must detect that the rule is missing.
     var removedRule: Rule?
 
+    /// Gives a call one of the client's limited places for waiting calls, unless it is exempt or must be rejected.
+    ///
     /// A nested call is exempt, because rejecting it would waste the work of its holder. Exempt calls take no place, so
     /// the many calls of one job cannot shut out a service's requests.
     mutating func enter(_ locks: InlineBag<Int>, depth: Int, isLongRunning: Bool) -> Verdict {
         if depth > 0 || isLongRunning, removedRule != .exemption { return .exempt }
         guard freePlaces > 0 else { return .clientIsFull }
+        // A lock gets another place only while it has fewer than remain free, which leaves places for other locks.
         if removedRule != .lockShare, let lock = locks.first(where: { callsByLock[$0, default: 0] >= freePlaces }) {
             return .lockIsFull(lock)
         }
