@@ -58,7 +58,10 @@ struct GroupCommit<Context: Sendable>: Sendable {
         self.injectedBugs = injectedBugs
     }
 
+    /// Decides whether a write is sent now, or waits in the *open group*, whose writes will share a transaction. A
+    /// group is opened once `window` requests are in flight.
     mutating func add(_ member: Member) -> Admission {
+        // After a transaction has failed, a number of writes are sent alone.
         let avoidsGroups = writesToSendAlone > 0
         // A write must not overtake those in the open group.
         if open.isEmpty, inFlight < window || avoidsGroups {

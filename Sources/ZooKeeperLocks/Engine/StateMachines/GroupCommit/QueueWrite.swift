@@ -36,7 +36,8 @@ final class QueueWrite: Sendable {
     private let isEntry: Bool
     private let createsPath: Bool
 
-    /// - Parameter protection: The protection of an entry that does not create its path.
+    /// - Parameter protection: How an entry that does not create its path guards its znode against a server's faulty
+    ///   log replay. It does so with *placeholders*, which are znodes that the transaction creates and deletes first.
     init(path: NodePath, kind: Kind, protection: ReplayProtection = .none) {
         self.path = path
         self.kind = kind
@@ -78,8 +79,9 @@ final class QueueWrite: Sendable {
     /// Returns the transaction that performs all of `writes`.
     ///
     /// A contender's fencing token is the ID of the transaction that created its znode. Only the result of a `set`
-    /// operation contains that ID, so the transaction writes to its first entry's placeholder, or else to a
-    /// temporary znode. No other client ever sees either.
+    /// operation contains that ID, so the transaction writes to a znode that it creates and deletes again, which no
+    /// other client ever sees. That is the *placeholder* of its first entry's ``ReplayProtection``, if any, or else a
+    /// temporary znode.
     static func transaction(_ writes: [QueueWrite], temporaryName: String = "_t_") -> Request {
         var operations: [Transaction.Operation] = []
         let temporaryOperationCount = 3
@@ -140,6 +142,9 @@ final class QueueWrite: Sendable {
     }
 
     /// Interprets the response to ``transaction(_:)``, or returns `nil` if the response does not match it.
+    ///
+    /// The entries need the transaction's ID, which only the result of a `set` contains. The transaction has one for a
+    /// znode that it creates and deletes again: its first entry's *placeholder*, or else a temporary znode.
     static func outcomes(of writes: [QueueWrite], _ reply: Reply) -> [Outcome]? {
         guard case .committed(let results) = reply else { return nil }
         // The index after the results of the writes so far.
@@ -184,13 +189,15 @@ struct JointEntry: Sendable {
     private let temporaryName: String
     private let createsPaths: Bool
 
-    /// - Parameter protections: One for each path, or none.
+    /// - Parameter protections: How each path's znode is guarded against a server's faulty log replay. The array has
+    ///   one element for each path, or is empty.
     init(
         into paths: [NodePath], prefix: String, record: [UInt8], acl: [ACL], createsPaths: Bool = false,
         protections: [ReplayProtection] = []
     ) {
         self.createsPaths = createsPaths
-        // The start of the prefix has enough of the contender's UUID to make the name unique.
+        // The transaction may create a temporary znode in order to read its own ID. The start of the prefix has enough
+        // of the contender's UUID to make that znode's name unique.
         temporaryName = "_t_" + prefix.prefix(36)
         let kind = QueueWrite.Kind.enter(prefix: prefix, record: record, acl: acl, createsPath: createsPaths)
         writes = paths.enumerated().map {
