@@ -113,10 +113,12 @@ struct KeyTable: Sendable {
         ids[hash] = id
         let key = keys[id.index]
         keys[id.index].contenders += 1
-        let isKept = key.keptUntil != nil && !key.foundNewPath
         if key.contenders > 0 { return (id, true) }
         // An unused path still exists unless this session is deleting it, or another session that uses the key has done
-        // so. The latter is unlikely while the path is kept because the key has had waiters.
+        // so. The latter is unlikely if the key has had waiters, because its path is then kept for a while. That no
+        // longer counts once an entry has found the path deleted.
+        let hasHadWaiters = key.keptUntil != nil
+        let isKept = hasHadWaiters && !key.foundNewPath
         return (id, key.cleanupsInFlight == 0 && (isKept || !contended.contains(path)))
     }
 
@@ -160,7 +162,8 @@ struct KeyTable: Sendable {
             keys[id.index].needsInspection = true
             keys[id.index].foundNewPath = false
         }
-        // Waiters have no replay protection, so once a key has had a waiter, each use postpones the deletion of its
+        // If a path is deleted and recreated, a server's faulty log replay can hide its new children. Waiters have no
+        // ``ReplayProtection`` against that, so once a key has had a waiter, each use postpones the deletion of its
         // path.
         if hasWaited || keys[id.index].keptUntil != nil { keys[id.index].keptUntil = now().map { $0 + Self.retention } }
         guard keys[id.index].contenders == 0, !keys[id.index].isListedAsUnused else { return .nothing }
@@ -182,12 +185,15 @@ struct KeyTable: Sendable {
         for id in unused {
             keys[id.index].isListedAsUnused = false
             guard keys[id.index].contenders == 0 else { continue }
+            // The path of a key that has recently had waiters is left to a later cleanup.
             if let now, let end = keys[id.index].keptUntil, now < end, kept.count < Self.maximumKeptPaths {
                 keys[id.index].isListedAsUnused = true
                 kept.append(id)
                 continue
             }
             let path = UnusedPath(id: id, path: keys[id.index].path)
+            // An inspection reads the path before deleting it, because it may have other contenders or an application's
+            // data.
             if keys[id.index].needsInspection {
                 cleanup.inspections.append(path)
             } else {
@@ -232,7 +238,8 @@ struct KeyTable: Sendable {
         var abandoned: [UnusedPath] = []
     }
 
-    /// Returns what to do with each path after their ``deletion(of:)`` has failed.
+    /// Returns what to do with each path after their ``deletion(of:)`` has failed: delete it again, *inspect* it (read
+    /// it, and delete it if it is an empty queue), or abandon it.
     static func retry(ofDeleting paths: [UnusedPath], after failure: RequestFailure) -> Retry {
         // The request may have been executed, so the state of every path is unknown.
         if failure.code == .connectionLost { return Retry(inspections: paths) }

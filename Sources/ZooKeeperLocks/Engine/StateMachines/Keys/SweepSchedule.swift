@@ -9,7 +9,7 @@ struct SweepSchedule: Sendable {
 
     private var parents = SmallDictionary<NodePath, (next: Uptime, interval: Duration)>()
 
-    /// Returns whether to start a sweep.
+    /// Returns whether to start a *sweep*, which searches the keyed lock at `parent` for abandoned key paths.
     mutating func begin(_ parent: NodePath, at now: Uptime, sessionTimeout: @autoclosure () -> Duration) -> Bool {
         let known = parents[parent]
         if let known, now < known.next { return false }
