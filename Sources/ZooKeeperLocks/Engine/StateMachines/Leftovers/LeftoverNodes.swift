@@ -94,6 +94,11 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
 
     init(capacity: Int = 16_384) { self.capacity = capacity }
 
+    /// Handles an event and returns the actions that the driver must perform, in order.
+    ///
+    /// An *abandoned* create request has an unknown outcome, and a server may still execute it. A *search* finds such
+    /// znodes with a quorum write, followed by listings of their parents. An *orphan* is a znode that the client was
+    /// not permitted to delete.
     mutating func handle(_ event: Event) -> [Action] {
         switch event {
         case .abandoned(let path, let context, let deletes):
@@ -229,6 +234,8 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         continueSearch()
     }
 
+    /// Handles one listing of a search for *late* znodes, which a server has created after their requests were
+    /// abandoned.
     private mutating func listed(_ parent: NodePath, _ result: RequestResult) {
         searchCount -= 1
         if case .failure(let failure) = result, failure.mayBeRetried {
