@@ -25,7 +25,9 @@ extension MultiLockMachine {
         handleCreateResult()
     }
 
-    /// Fills in the listings that the create response implies. If it implies none, this requests real listings.
+    /// Fills in the listings of an entry that expected empty queues, and so requested none. If the contender is first,
+    /// each listing has only its znode, and if the entry failed, that failure stands in for them. Otherwise this
+    /// requests real listings.
     private mutating func complete(
         _ listings: inout Listings, after created: Result<Entered, RequestFailure>, _ isFirst: Bool
     ) {
@@ -45,7 +47,8 @@ extension MultiLockMachine {
         switch phase {
         case .entering: handleCreateResult()
         case .recovering: handleRecoveryResult()
-        // The only other phase with listings is `awaitingRenewal`.
+        // The only other phase with listings is `awaitingRenewal`, in which the session has held the entry back because
+        // a client is replacing one of the paths.
         default: retryAfterClosedGate(taken.listings)
         }
     }

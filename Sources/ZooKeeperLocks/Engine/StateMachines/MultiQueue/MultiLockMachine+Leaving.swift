@@ -41,14 +41,20 @@ extension MultiLockMachine {
         leave(nodes, recording: recording)
     }
 
+    /// Deletes the contender's znodes in one transaction.
+    ///
+    /// - Parameters:
+    ///   - recording: For each queue in which the znode is recorded as the last head, the version of the parent.
+    ///   - isReturning: Whether the contender enters the queues again afterwards.
     mutating func leave(_ nodes: [Node], recording: [Int: Int32] = [:], isReturning: Bool = false) {
         recordPosition()
-        let first = queues.indices.filter { queues[$0].firstNode != nil }
+        // The fast path can use the deletion of a znode that was first in its queue.
+        let queuesWhereFirst = queues.indices.filter { queues[$0].firstNode != nil }
         resetQueues()
         transition(to: .leaving(isReturning: isReturning))
         guard !nodes.isEmpty else { return finishIfClean() }
         pendingDeletes = Set(nodes)
-        actions.append(.removeAll(nodes, recording: recording, first: first))
+        actions.append(.removeAll(nodes, recording: recording, first: queuesWhereFirst))
         if !isConnected { reportExit() }
     }
 

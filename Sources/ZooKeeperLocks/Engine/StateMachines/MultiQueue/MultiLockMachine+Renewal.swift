@@ -2,6 +2,10 @@ import ZooKeeper
 
 /// Keeps the contender out of all queues while the path of one is renewed; see ``PathRenewal``.
 extension MultiLockMachine {
+    /// Handles an event that concerns the renewal of one queue's path.
+    ///
+    /// The session does not send an entry if other calls have found that the path has no numbers left (`required`). Nor
+    /// does it while a client is replacing the path, because the entry would make the replacement fail (`gateClosed`).
     mutating func handleRenewal(_ event: RenewalEvent, of queue: Int) {
         switch (phase, event) {
         // The entry was not sent, so a caller that has stopped waiting has no znode to delete.
@@ -12,11 +16,12 @@ extension MultiLockMachine {
         case (.awaitingRenewal, .blocked(let position)):
             lastKnownPosition = (queue, position)
             if onlyIfAvailable { giveUp(.unavailable) }
-        case (.awaitingRenewal, .finished(step, .success)): begin(.enter)
-        case (.awaitingRenewal, .finished(step, .failure(let failure))):
+        case (.awaitingRenewal, .finished(self.step, .success)): begin(.enter)
+        case (.awaitingRenewal, .finished(self.step, .failure(let failure))):
             exitQueue = queue
             fail(failure, "create")
-        // The machine of that queue has limited its wait behind a marker. It knows only one queue, whose index is 0.
+        // A call that does not wait stays briefly behind the contender that renews a path, and that time has passed.
+        // The machine of that queue decides whether this still matters. It knows only one queue, whose index is 0.
         case (_, .waitExpired): forward(.renewal(queue: 0, event), to: queue)
         default: break
         }

@@ -36,7 +36,9 @@ extension MultiLockMachine {
                 onlyIfAvailable: onlyIfAvailable, isPartOfMultiLock: !injectedBugs.reentersOnlyOneQueue, policy: policy)
             // Start above all earlier step numbers, so that responses meant for previous machines are ignored.
             machine.step = lastQueueStep + 1
-            // The entry's temporary znode uses up a number of the first queue, and its placeholders one of each key.
+            // The entry's transaction also creates and deletes a temporary znode in the first queue, or a placeholder
+            // in the queue of each key. Each uses up a number, which matters for choosing the holders that record the
+            // last head.
             let hasTemporaryNode = queue == 0 && count > 1
             if hasTemporaryNode || policy.pathIsTemporary { machine.numbersPerEntry = 2 }
             queues.append(machine)
@@ -97,7 +99,9 @@ extension MultiLockMachine {
             }
         }
 
-        if queues[queue].heartbeatNode == nil { distantQueues.insert(queue) } else { distantQueues.remove(queue) }
+        // Heartbeats check a waiter's znode only while it is or may soon be the head of every queue.
+        let isOrMaySoonBeHead = queues[queue].heartbeatNode != nil
+        if isOrMaySoonBeHead { distantQueues.remove(queue) } else { distantQueues.insert(queue) }
         if queues[queue].exitReason != nil { failedQueue = min(queue, failedQueue ?? queue) }
         if queues[queue].hasWaited { contendedQueues.insert(queue) }
     }

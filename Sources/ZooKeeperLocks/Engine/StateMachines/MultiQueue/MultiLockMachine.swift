@@ -236,12 +236,12 @@ struct MultiLockMachine: Sendable {
         switch event {
         case .enter(let uuid, let isConnected, let expectsEmptyQueue): enter(uuid, isConnected, expectsEmptyQueue)
         case .created(let result, let isFirst): created(result, isFirst)
-        case .listed(step, let queue, let result): updateListings { $0.listed.record(result, for: queue) }
-        case .layoutRead(step, let result): updateListings { $0.layout = result }
-        case .parentCreated(step, let queue, let result): parentCreated(queue, result)
-        case .czxidRead(step, let result): czxidRead(result)
-        case .flushed(step, let result): flushed(result)
-        case .verified(step, let result): verified(result)
+        case .listed(self.step, let queue, let result): updateListings { $0.listed.record(result, for: queue) }
+        case .layoutRead(self.step, let result): updateListings { $0.layout = result }
+        case .parentCreated(self.step, let queue, let result): parentCreated(queue, result)
+        case .czxidRead(self.step, let result): czxidRead(result)
+        case .flushed(self.step, let result): flushed(result)
+        case .verified(self.step, let result): verified(result)
         case .removedAll(let result): removedAll(result)
         case .removed(let node): removed(node)
         case .inQueue(let queue, let event): forward(event, to: queue)
@@ -258,7 +258,7 @@ struct MultiLockMachine: Sendable {
         case .renewal(let queue, let event): handleRenewal(event, of: queue)
         case .cleanupTimedOut: reportExit()
         case .release: release()
-        // The cases above match only the current `step`, so these responses are obsolete.
+        // The cases above match only the current step, so these responses are obsolete.
         case .listed, .layoutRead, .parentCreated, .czxidRead, .flushed, .verified: break
         }
         defer { actions = [] }
