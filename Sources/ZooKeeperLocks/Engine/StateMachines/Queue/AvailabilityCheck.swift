@@ -75,6 +75,9 @@ struct AvailabilityCheck: Sendable {
     }
 
     /// Handles any response other than a listing, and returns the decision once all have arrived.
+    ///
+    /// The `barrier` is a write that is meant to fail, and keeps the listings from being stale. `settings` reads the
+    /// number of permits or stripes, and `record` the data of a queue's only contender.
     mutating func handle(_ result: RequestResult, of query: Query, _ history: inout History, until expiry: Uptime)
         -> Action?
     {
@@ -87,6 +90,7 @@ struct AvailabilityCheck: Sendable {
         // A process that takes turns can keep an idle lock until a contender joins. Any other holder makes the queue
         // busy.
         case (.record(let queue, let position), .success(.data(let data, _))) where Owner(data)?.takesTurns != true:
+            // Remember the holder, so that the next calls need not read its record.
             history.strictHolders.insert(position.head, until: expiry)
             return complete(busy: (queue, position))
         case (.record, _), (.list, _): break

@@ -17,7 +17,12 @@ struct NumberPrediction: Sendable {
 
     /// Returns the protection for each queue, or an empty array if the entry has none.
     ///
-    /// - Parameter takeNextNumber: Calls ``KeyTable/takeNextNumber(of:)`` for a queue, if the queues are those of keys.
+    /// A server's faulty log replay can hide a znode whose path was recently recreated. An entry prevents that by first
+    /// creating and deleting a *placeholder* with the znode's name, so it must predict the sequence number.
+    ///
+    /// - Parameters:
+    ///   - isPinned: Whether the contender has given each path a *pin*, a child that keeps it from being deleted.
+    ///   - takeNextNumber: Calls ``KeyTable/takeNextNumber(of:)`` for a queue, if the queues are those of keys.
     func protections(
         for access: QueueAccess.Entry, queueCount: Int, areKeys: Bool, isPinned: Bool = false,
         takeNextNumber: (_ queue: Int) -> Int32?

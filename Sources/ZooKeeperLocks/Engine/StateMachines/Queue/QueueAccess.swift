@@ -84,9 +84,11 @@ enum QueueAccess {
     ) -> Finding {
         switch result {
         case .success where entry.createsPath: .createdPath
+        // The entry was to create a key's path, but another session has done that first.
         case .failure(let failure) where entry.createsPath && failure.code == .nodeExists: .contendedKey
         case .failure(let failure) where entry == .direct(createsPathAhead: false) && failure.code == .noNode:
-            // The session expected the path to exist. If it is a key's path, another session has deleted it.
+            // The session expected the path to exist, and so did not create it ahead of the entry. If it is a key's
+            // path, another session has deleted it.
             policy.pathIsTemporary ? .contendedKey : .nothing
         // A semaphore's contender always needs a listing, because it must count the reserved permits.
         case .success(let outcome) where Predictor(policy) == .fastPath && !policy.isSemaphore:
@@ -104,11 +106,13 @@ enum QueueAccess {
         var emptiesThrough: Int32?
     }
 
-    /// Returns how to perform the `delete` action that `machine` has just returned.
+    /// Returns how to perform the `delete` action that `machine` has just returned. A *grouped* deletion may wait to
+    /// share a transaction with the session's other writes.
     ///
     /// - Parameters:
-    ///   - usedExtraSequenceNumber: Whether the entry's finding had two sequence numbers.
-    ///   - hasLocalSuccessor: Whether a contender in the same session is granted the lock without awaiting the response.
+    ///   - usedExtraSequenceNumber: Whether the transaction that created the znode also used up the next number.
+    ///   - hasLocalSuccessor: Whether a contender in the same session is granted the lock without awaiting the
+    ///     response.
     ///   - isAwaited: Whether the holder waits for the response before it continues.
     static func exit(
         of machine: borrowing QueueMachine, deleting name: String, usedExtraSequenceNumber: Bool = false,

@@ -32,6 +32,7 @@ extension QueueMachine {
         actions.append(.positionLost)
     }
 
+    /// Handles the response to the create request. A listing was sent right after it unless `expectsEmptyQueue` is set.
     mutating func created(_ result: Result<OwnNode, RequestFailure>, _ isFirst: Bool) {
         guard case .entering = phase else { return }
         // The caller has stopped waiting, and there is no listing in flight to wait for.
@@ -83,7 +84,8 @@ extension QueueMachine {
         case .listing(let own):
             handleListing(own, result)
         case .awaitingRenewal:
-            // The renewal gate has held the create back, but the listing behind it was still sent.
+            // The session has held the create back because a client is replacing the path, but the listing behind it
+            // was still sent.
             retryAfterClosedGate(try? result.get())
         case .recovering(let flushed, _):
             transition(to: .recovering(flushed: flushed, listed: result))

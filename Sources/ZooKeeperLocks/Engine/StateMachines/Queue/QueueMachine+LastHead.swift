@@ -54,8 +54,8 @@ extension QueueMachine {
         actions.append(.readParent(step: step))
     }
 
-    /// Makes up for the record that a short hold has omitted, because the record's modification time shows when a long
-    /// hold began. A path's first contender has never waited, and so has omitted nothing.
+    /// Makes up for the record of the last head that the predecessor's short hold has omitted, because the record's
+    /// modification time shows when this contender's long hold began.
     mutating func recordPredecessorIfOmitted(after lastHead: ContenderName?) {
         guard lastHeadState.isLongHold else { return }
         lastHeadState.isLongHold = false
@@ -65,7 +65,9 @@ extension QueueMachine {
         // `holdingSince` is inferred from the record only for two exclusive contenders with consecutive numbers.
         let areBothExclusive = policy.claim == .exclusive && predecessor.claim == .exclusive
         let followsDirectly = predecessor.sequence.rawValue &+ 1 == SequenceNumber(ofName: own.name)?.rawValue
-        guard areBothExclusive, followsDirectly, predecessor.sequence.rawValue > 0 else { return }
+        // A path's first contender has never waited, and so has omitted nothing.
+        let predecessorMayHaveWaited = predecessor.sequence.rawValue > 0
+        guard areBothExclusive, followsDirectly, predecessorMayHaveWaited else { return }
 
         // The record changes the version, and its response supplies the new one.
         lastHeadState.version = nil

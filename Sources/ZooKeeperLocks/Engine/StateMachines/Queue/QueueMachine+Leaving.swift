@@ -88,6 +88,8 @@ extension QueueMachine {
         actions.append(.delete(name, recordingAt: version))
     }
 
+    /// Handles the result of deleting one of the contender's znodes. If that fails, the znode is *discarded*: the
+    /// session's ``LeftoverNodes`` take the delete over, and their final result arrives here too.
     mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {
         guard let isDiscarded = pendingDeletes[name] else { return }
         switch result {
@@ -99,10 +101,10 @@ extension QueueMachine {
                 remove(reader)
             }
         case .failure where !isDiscarded:
-            // ``LeftoverNodes`` takes the delete over, and its final result arrives here too.
             pendingDeletes[name] = true
             actions.append(.discard(name))
         case .success, .failure:
+            // The znode is deleted, or the delete of a discarded one has finally failed.
             pendingDeletes[name] = nil
         }
         finishIfClean()

@@ -14,6 +14,7 @@ extension QueueMachine {
 
         lastKnownPosition = view.summary
         let isFirst = view.ahead == 0 || (injectedBugs.assumesEveryHolderIsFirst && view.grantCondition == .now)
+        // A semaphore's contender need not stay first, because a reserve can be inserted ahead of it.
         if isFirst, !policy.isSemaphore { firstNode = name }
         actions.append(.notifyPosition(own, view))
         return view
@@ -22,6 +23,8 @@ extension QueueMachine {
     /// Returns whether the caller wants to wait for the contenders ahead, and that wait can end.
     mutating func checkWait(_ own: OwnNode, _ view: QueueView, in queue: QueueListing) -> Bool {
         if onlyIfAvailable {
+            // Even a call that does not wait stays briefly behind a renewal of the path, which takes a few round trips
+            // and is not a hold.
             guard queue.contenders.prefix(view.ahead).areOnlyRenewing else {
                 leave(own, because: .unavailable)
                 return false
@@ -40,11 +43,12 @@ extension QueueMachine {
         return false
     }
 
-    /// Returns whether the path has the number of permits that the contender expects. A lock expects none.
+    /// Returns whether the path has the number of permits that the contender expects. A lock expects none. If the
+    /// result is `false`, the contender is already leaving, or has scheduled another listing.
     private mutating func checkPermitCount(_ own: OwnNode) -> Bool {
         guard let permits = policy.permits, parentPermits != permits else { return true }
         if let found = parentPermits {
-            // The parent stores another number, or none at all.
+            // The parent has been read. It stores another number, or none at all, in which case `found` is `nil`.
             leave(own, because: .permitCountMismatch(found: found))
         } else if let failure = parentReadFailure {
             leave(own, because: .failed(failure, operation: "get"))

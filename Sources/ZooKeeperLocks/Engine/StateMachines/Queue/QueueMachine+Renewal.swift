@@ -18,6 +18,10 @@ extension QueueMachine {
         return true
     }
 
+    /// Handles an event that concerns the renewal of the path.
+    ///
+    /// The session does not send an entry if other calls have found that the path has no numbers left (`required`). Nor
+    /// does it while a client is replacing the path, because the entry would make the replacement fail (`gateClosed`).
     mutating func handleRenewal(_ event: RenewalEvent) {
         switch (phase, event) {
         // The entry was not sent, so a caller that has stopped waiting has no znode to delete.
@@ -30,9 +34,9 @@ extension QueueMachine {
         case (.awaitingRenewal, .blocked(let position)):
             lastKnownPosition = position
             if onlyIfAvailable { giveUp(.unavailable) }
-        case (.awaitingRenewal, .finished(step, .success)): begin(.enter)
-        case (.awaitingRenewal, .finished(step, .failure(let failure))): fail(failure, "create")
-        // A call that does not wait has stayed behind a renewal's marker for long enough.
+        case (.awaitingRenewal, .finished(self.step, .success)): begin(.enter)
+        case (.awaitingRenewal, .finished(self.step, .failure(let failure))): fail(failure, "create")
+        // A call that does not wait stays briefly behind the contender that renews the path. That time has passed.
         case (.waiting, .waitExpired), (.firstWaiter, .waitExpired): giveUp(.unavailable)
         default: break
         }

@@ -36,11 +36,14 @@ extension QueueMachine {
         var writerIsMissing = false
     }
 
-    /// Grants the permits, and wakes the waiters that may not know that theirs are free too.
+    /// Grants the permits, and wakes the waiters that may not know that theirs are free too. A waiter is woken by a
+    /// *touch*, which is a write to the znode that it watches.
     mutating func grantPermits(_ own: OwnNode, _ view: QueueView, in queue: QueueListing) {
+        // No touch is needed without a successor, or if a contender ahead has already touched our znode.
         guard view.hasFollowers, touchScope != .nothing, let name = ContenderName(own.name) else { return grant(own) }
         if !injectedBugs.skipsTouch { touch = .due }
         grant(own)
+        // If each waiter woke only the next one, every grant would take two round trips.
         if touchScope == .ownAndFollowers, !injectedBugs.wakesOneWaiterAtATime {
             let followers = queue.eligibleFollowers(of: name, policy)
             if !followers.isEmpty { actions.append(.touchFollowers(followers)) }
@@ -48,8 +51,11 @@ extension QueueMachine {
         touchIfDue()
     }
 
-    /// Takes the permits if they are free. Any listing that contains the contender's znode can show that, because no
-    /// contender can join ahead of it. Otherwise the listing may predate the znode or a watch, and is ignored.
+    /// Takes the permits if a listing that the session has made for any of the semaphore's contenders shows that they
+    /// are free.
+    ///
+    /// Any listing that contains the contender's znode can show that, because no contender can join ahead of it. A
+    /// listing that does not show it is ignored, because it may predate the znode or a watch.
     mutating func listingShared(_ queue: QueueListing) {
         let own: OwnNode? =
             switch phase {
@@ -71,6 +77,8 @@ extension QueueMachine {
         if case .listing(let own) = phase, own.name == name { touchScope = .nothing }
     }
 
+    /// Sends a due *touch*, which is the write to our znode that wakes the successor once our permits are granted. It
+    /// is also sent while the grant only awaits a quorum write.
     mutating func touchIfDue() {
         guard touch == .due, isConnected else { return }
         switch phase {
@@ -82,6 +90,7 @@ extension QueueMachine {
         }
     }
 
+    /// Handles the result of a *touch*, which is the write to our znode that wakes a semaphore's next waiter.
     mutating func touched(_ name: String, _ result: Result<Void, RequestFailure>) {
         guard touch == .inFlight else { return }
         switch result {
@@ -98,6 +107,7 @@ extension QueueMachine {
             // If the znode no longer exists, its deletion has already woken the successor.
             if failure.code != .noNode { actions.append(.reportTouchFailure(name, failure)) }
         }
+        // A holder watches its znode only after the touch, which would otherwise trigger that watch.
         requestMissingWatches()
     }
 

@@ -30,6 +30,10 @@ extension QueueMachine {
         /// Whether the parent is being read because the second predecessor was deleted.
         var isReadingParent = false
 
+        fileprivate var readsParentToFindHead: Bool { isReadingParent && secondPredecessor != nil }
+
+        fileprivate var hasTwoPredecessorsToWatch: Bool { secondPredecessor != nil && !predecessorIsGone }
+
         /// Returns whether all contenders ahead of the predecessor have left, given that the second predecessor is
         /// deleted.
         fileprivate func earlierContendersHaveLeft(lastHead: ContenderName?) -> Bool {
@@ -44,6 +48,8 @@ extension QueueMachine {
     mutating func wait(_ own: OwnNode, _ view: QueueView) {
         hasWaited = true
         guard let predecessor = view.predecessor, case .afterPredecessor(let isHead) = view.grantCondition else {
+            // This is a semaphore's first waiter. Any of the holders may release next, so it watches the whole list of
+            // children. When it is granted its permits, it also wakes the followers whose permits are free.
             touchScope = .ownAndFollowers
             // A listing requested before the child watch was set may be missing the latest change.
             guard watches[Self.allChildren] == .set else { return begin(.listAndWatch(own)) }
@@ -98,9 +104,7 @@ extension QueueMachine {
         var wait = wait
         wait.isReadingParent = false
         // List the queue again unless the watches can show which contenders are still ahead.
-        guard wait.predecessorIsHead || (wait.secondPredecessor != nil && !wait.predecessorIsGone) else {
-            return begin(.list(wait.own))
-        }
+        guard wait.predecessorIsHead || wait.hasTwoPredecessorsToWatch else { return begin(.list(wait.own)) }
         transition(to: .waiting(wait))
         requestMissingWatches()
         advance(wait)
@@ -219,6 +223,7 @@ extension QueueMachine {
     mutating func parentRead(_ result: Result<ParentData, RequestFailure>, _ version: Int32?) {
         var lastHead: ContenderName?
         if case .success(let data) = result {
+            // The outer optional records that the parent has been read, even if it stores no number.
             parentPermits = .some(data.permits)
             lastHeadState.version = version
             lastHeadState.hasRead = true
@@ -227,7 +232,7 @@ extension QueueMachine {
         } else {
             recordParentReadFailure(result)
         }
-        guard case .waiting(var wait) = phase, wait.isReadingParent, wait.secondPredecessor != nil else { return }
+        guard case .waiting(var wait) = phase, wait.readsParentToFindHead else { return }
         guard case .success = result, wait.earlierContendersHaveLeft(lastHead: lastHead) else {
             return begin(.list(wait.own))
         }

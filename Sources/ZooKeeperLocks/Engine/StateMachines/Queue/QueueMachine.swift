@@ -163,7 +163,7 @@ struct QueueMachine: Sendable {
         case .created(let result, let isFirst): created(result, isFirst)
         // The final listing of a contender that leaves does not belong to the current step.
         case .listed(let step, let result): if step == self.step { listed(result) } else { positionRefreshed(result) }
-        case .parentsCreated(step, let result): parentsCreated(result)
+        case .parentsCreated(self.step, let result): parentsCreated(result)
         case .watched(let name, let result): watched(name, result)
         case .changed(let name, let kind): changed(name, kind)
         case .revocationRequested(let name, let request): revocationRequested(name, request)
@@ -176,11 +176,11 @@ struct QueueMachine: Sendable {
         case .foundTouched(let name): foundTouched(name)
         case .downgrade: downgrade()
         case .replaced(let name, let result): replaced(name, result)
-        case .verified(step, let result): verified(result)
+        case .verified(self.step, let result): verified(result)
         case .nodeMissing(let name): nodeMissing(name)
         case .leaseEnded(let reason): leaseEnded(reason)
-        case .flushed(step, let result): flushed(result)
-        case .nodeRead(step, let result): nodeRead(result)
+        case .flushed(self.step, let result): flushed(result)
+        case .nodeRead(self.step, let result): nodeRead(result)
         case .deleted(let name, let result): deleted(name, result)
         case .paused(let step): paused(step)
         case .connected: connected()
@@ -193,7 +193,7 @@ struct QueueMachine: Sendable {
         case .renewal(_, let event): handleRenewal(event)
         case .cleanupTimedOut: reportExit()
         case .release: release()
-        // The cases above match only the current `step`, so these responses are obsolete.
+        // The cases above match only the current step, so these responses are obsolete.
         case .parentsCreated, .verified, .flushed, .nodeRead: break
         }
         defer { actions = [] }
@@ -276,8 +276,8 @@ struct QueueMachine: Sendable {
             default: break
             }
         }
-        // A touch and a downgrade are not steps, so their retries are due even if the step has changed during the
-        // pause.
+        // A touch (the write that wakes a semaphore's next waiter) and a downgrade are not steps, so their retries are
+        // due even if the step has changed during the pause.
         touchIfDue()
         replaceIfDue()
     }

@@ -66,12 +66,13 @@ struct QueuePolicy: Hashable, Sendable {
             // A contender that requests all permits may be about to resize the semaphore, which frees the reserve.
             return ahead.contains { weight($0) == permits } ? nil : .reserve(reserve)
         }
-        // The task may have lost its permits in the meantime, in which case their znode is no longer in the queue.
+        // The requesting task may already hold permits, which it keeps while it waits. If it has lost them in the
+        // meantime, their znode is no longer in the queue.
         guard let held, ahead.contains(where: { $0.sequence == held.last }) else { return nil }
         let needsHeldPermits = reserve + weight(own) + held.permits > permits
         if needsHeldPermits { return .ownPermits(held.permits) }
-        // A waiter ahead that needs the task's permits blocks it too. A renewal's marker does not, because its wait is
-        // limited.
+        // A waiter ahead that needs the task's permits blocks it too. The contender with which a client renews the path
+        // does not, because its wait is limited.
         let isBehindStuckWaiter = ahead.contains {
             held.last.precedes($0.sequence) && weight($0) + held.permits > permits && !$0.isRenewalMarker
         }

@@ -106,6 +106,8 @@ struct UncontendedFastPath: Hashable, Sendable {
         return deletedThrough < .max && number == deletedThrough + 1
     }
 
+    /// Updates the *streak* of the session's entries between which no other contender has joined. The fast path is used
+    /// only once that has reached a threshold, which adapts because a wrong expectation costs a round trip.
     private mutating func updateStreak(isConsecutive: Bool) {
         if isConsecutive {
             let longStreakFactor = 4
