@@ -65,6 +65,8 @@ struct PathRenewal: Sendable {
     private var raisesVersions = true
     private var hasBeenFirst = false
 
+    /// Prepares an attempt, and the request that creates its *marker*, which is the renewal's own contender.
+    ///
     /// - Parameters:
     ///   - czxid: The transaction that created a contender with a high number. A path that is newer needs no renewal.
     ///     It is `nil` if the caller only wanted to await another attempt, which has ended in the meantime.
@@ -108,8 +110,9 @@ struct PathRenewal: Sendable {
             return listed(RenewalListing(names, at: path), replies, elapsed)
         case .created(let node, _):
             marker = .created(node)
-            // The marker blocks the queue from now on. It may wait for a second, plus twice the time in which the
-            // previous contenders left. On an exhausted path, it gets only that second.
+            // The marker, which is the renewal's own contender, blocks the queue from now on. It may wait for a second,
+            // plus twice the time in which the previous contenders left. If the path has no numbers left, it gets only
+            // that second.
             limit = elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1)
             return listAgain(elapsed, after: .zero)
         case .committed:
@@ -119,8 +122,8 @@ struct PathRenewal: Sendable {
         }
     }
 
-    /// Takes the next step that a listing allows: creating the marker, waiting until that is first, or replacing the
-    /// path.
+    /// Takes the next step that a listing allows: joining the queue with the renewal's own contender (the *marker*),
+    /// waiting until that is first, or replacing the path.
     private mutating func listed(_ queue: RenewalListing, _ replies: [Reply], _ elapsed: Duration) -> Action {
         if let child = queue.foreignChild { return .finish(.foreignChild(child)) }
         position = queue.contenders.first.map { .init(count: queue.contenders.count, head: $0.string) }
@@ -129,7 +132,8 @@ struct PathRenewal: Sendable {
 
         // Another client may have deleted the marker.
         guard let own = queue.markers.first(where: { $0.string == node.name }) else { return .finish(.interrupted) }
-        // A contender that cannot be removed has joined, so the marker would only delay it.
+        // The replacement deletes the waiters. If one has joined for which that is unsafe, the marker would only delay
+        // it. The attempt still continues if the path has no numbers left, because calls are waiting for it.
         if !isExhausted, !queue.contenders.allSatisfy(\.isRemovable) { return .finish(.busy) }
         let hasContenderAhead = queue.contenders.first?.precedes(own) == true
         if !hasContenderAhead, !hasBeenFirst {
@@ -195,7 +199,7 @@ struct PathRenewal: Sendable {
     }
 
     private mutating func failed(_ failure: RequestFailure, _ elapsed: Duration) -> Action {
-        // The marker may exist, and must then be removed when the attempt ends.
+        // The marker, which is the renewal's own contender, may exist, and must then be removed when the attempt ends.
         if case .entering = phase, failure.outcomeIsUnknown { marker = entry.path.map(Marker.unknown) }
         if failure.mayBeRetried || failure.code == .tooManyEphemeralNodes { return .finish(.interrupted) }
         switch (phase, failure.code) {

@@ -13,8 +13,10 @@ struct RenewalGate: Sendable {
 
     func isClosed(for path: NodePath, at now: Uptime) -> Bool { markers[path].map { now < $0.end } ?? false }
 
-    /// Closes the gate if a listing shows a marker at the head of the queue, and otherwise opens it. The retries of a
-    /// delayed entry list the queue, so they open the gate when the renewal has ended.
+    /// Closes the gate, which delays the session's entries, if the head of the queue is a *marker*: the contender of a
+    /// client that is about to replace the path. Otherwise this opens the gate.
+    ///
+    /// The retries of a delayed entry list the queue, so they open the gate when the renewal has ended.
     mutating func record(_ queue: QueueListing, of path: NodePath, at now: Uptime) {
         // Remember a marker for a minute after its delay, so that it does not close the gate again.
         markers = markers.filter { now < $0.value.end + .seconds(60) }

@@ -14,6 +14,8 @@ struct RenewalListing: Sendable {
     private(set) var isPinned = false
     private let path: NodePath
 
+    /// Sorts the children by what the renewal of `path` does with them. It deletes the contenders and the *markers*,
+    /// which are the contenders of renewals, and recreates the `copiedNodes`. A temporary or foreign child prevents it.
     init(_ names: [String], at path: NodePath) {
         self.path = path
         copiedNodes = [path]
@@ -38,21 +40,25 @@ struct RenewalListing: Sendable {
 
     /// Returns the transaction that renews the path.
     ///
-    /// - Parameter replies: The ACL and then the data of each of the ``copiedNodes``.
+    /// - Parameters:
+    ///   - replies: The ACL and then the data of each of the ``copiedNodes``.
+    ///   - raisesVersions: Whether to write to the new znodes, so that their versions differ from the old ones, on
+    ///     which the writes of other clients may be conditional.
     func replacement(with replies: [Reply], raisesVersions: Bool) throws(PathRenewal.Outcome) -> Transaction {
         var copies: [(node: NodePath, data: [UInt8], acl: [ACL], version: Int32)] = []
         for (index, node) in copiedNodes.enumerated() {
             guard case .acl(let acl, _) = replies[2 * index], case .data(let data, let stat) = replies[2 * index + 1]
             else { throw .interrupted }
             guard node == path || Self.isOwnChild(node, data, stat) else { throw .foreignChild(node) }
+            // The server masks an ACL's password hashes unless the client has the `admin` permission.
             guard (try? acl.checkHashes(of: node)) != nil else {
                 throw .impossible("give a client of this lock the permission 'admin' on \(node), to copy its ACL")
             }
             copies.append((node, ParentData.removingLastHead(from: data), acl, stat.version))
         }
         var transaction = Transaction()
-        // Watch events arrive in this order. A waiter must learn of its own deletion before that of a marker, which it
-        // would treat as a grant.
+        // Watch events arrive in this order. A waiter must learn of its own deletion before that of a marker (the
+        // contender of a renewal), which it would treat as a grant.
         for name in contenders + markers { transaction.delete(path.appending(unchecked: name.string)) }
         for copy in copies.reversed() { transaction.delete(copy.node, version: copy.version) }
         for copy in copies {

@@ -8,7 +8,8 @@ struct RenewalSchedule: Sendable {
 
     func isDue(_ path: NodePath, at now: Uptime) -> Bool { failures[path].map { $0.end <= now } ?? true }
 
-    /// Records the outcome of an attempt, and returns whether to warn the operator.
+    /// Records the outcome of an attempt to renew `path`, and returns whether to warn the operator. A failed attempt
+    /// can delay other contenders, so a pause follows it.
     mutating func record(_ outcome: PathRenewal.Outcome, of path: NodePath, at now: Uptime) -> Bool {
         // The pause starts at a second, and quadruples with each failure up to an hour.
         var pause = failures[path].map { min($0.pause * 4, .seconds(3600)) } ?? .seconds(1)
@@ -22,7 +23,8 @@ struct RenewalSchedule: Sendable {
         case .interrupted: pause = failures[path]?.pause ?? pause
         // An operator must act first, so an early retry would be useless.
         case .impossible: pause = max(pause, .seconds(60))
-        // The attempt has delayed no call, so the pause grows only up to a minute.
+        // The attempt ended before it joined the queue, and has delayed no call, so the pause grows only up to a
+        // minute.
         case .postponed: pause = max(failures[path]?.pause ?? .zero, min(pause, .seconds(60)))
         case .busy: break
         }
