@@ -85,6 +85,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         let ahead = localAhead
         guard let (waiter, place) = waiters.remove(ticket) else { return .tooLate }
         if tryTicket == ticket { tryTicket = nil }
+        // If no task is left to use the znode that is still waiting, the process leaves the servers' queue too.
         if waiters.isEmpty, case .entering(let entry, _) = node, !injectedBugs.leaksQueueEntry {
             node = .none
             actions.append(.withdraw(node: entry, waiter))
@@ -164,7 +165,8 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         advance()
     }
 
-    /// Records that the queue contains, or may contain, another contender.
+    /// Records that the queue contains, or may contain, another contender. The process then has a limit of
+    /// `maxConsecutive` turns before it must release its znode.
     mutating func foundContenders(_ entry: Int) {
         guard case .held(entry, _) = node else { return }
         switch contention {
@@ -249,6 +251,8 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         actions.append(.grant(waiter, turn))
     }
 
+    /// Begins a turn. If other processes are waiting or expected, it counts towards the limit of `maxConsecutive`
+    /// turns.
     private mutating func begin(_ entry: Int, _ czxid: Int64) -> Turn {
         if !injectedBugs.reusesFencingToken || lastTurn == 0 { lastTurn += 1 }
         switch contention {
@@ -258,7 +262,8 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         }
         let turn = Turn(node: entry, token: FencingToken(rawValue: czxid, turn: lastTurn))
         holder = turn
-        // Most locks are acquired only once, so list the queue only when there is a second turn.
+        // A listing shows whether other processes are waiting. Most locks are acquired only once, so list the queue
+        // only when there is a second turn.
         if contention == .unknown, !waiters.isEmpty || turnsOnNode > 1 { requestListing() }
         return turn
     }
@@ -287,6 +292,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         guard case .held(let entry, _) = node else { return }
         node = .none
         wakesAt = nil
+        // A task that wants the lock only if it is available does not wait for the next znode.
         if let tryTicket = tryTicket.take(), let (waiter, _) = waiters.remove(tryTicket) {
             actions.append(.reject(waiter))
         }
