@@ -36,6 +36,11 @@ struct CancellationHistory: Sendable {
             if holders.isEmpty { holders = wait.holders }
             return !wait.holders.isEmpty && Set(holders).isDisjoint(with: wait.holders)
         }
+
+        mutating func forgetCancellations() {
+            first = nil
+            holders = []
+        }
     }
 
     static let maximumCount: Int = 1024
@@ -45,8 +50,11 @@ struct CancellationHistory: Sendable {
     private var locks: [Int: Evidence] = [:]
     private(set) var hasPredicted: Bool = false
 
-    /// Records the end of a call, including its body, and starts a prediction if calls keep being cancelled after
-    /// similar times. `lock` is the hash of the queue's path.
+    /// Records the end of a call, including its body. `lock` is the hash of the queue's path.
+    ///
+    /// If calls keep being cancelled after similar times, this takes that time as their *deadline*, and starts a
+    /// *prediction*: a period in which calls leave a crowded queue early and rejoin it, so that the grants do not all
+    /// go to calls that are about to be cancelled.
     mutating func record(_ wait: Wait, for lock: Int, isCancelled: Bool, at now: Uptime) {
         let age = now - wait.start
         // Fresh evidence ends a prediction that is still running.
@@ -62,8 +70,7 @@ struct CancellationHistory: Sendable {
         let beganAfterPrediction = endSoFar.map { $0 <= wait.start } ?? true
         if !isCancelled {
             // Only cancellations with no call served in between count.
-            evidence.first = nil
-            evidence.holders = []
+            evidence.forgetCancellations()
         } else if hasReachedDeadline, beganAfterPrediction {
             let isConclusive = evidence.addCancellation(of: wait, at: now)
             if isConclusive {

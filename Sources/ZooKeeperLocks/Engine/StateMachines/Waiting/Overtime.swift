@@ -18,6 +18,9 @@ enum Overtime {
 
     /// Returns how long the waiter stays after its timeout, or `nil` if it should leave on time.
     ///
+    /// If all waiters of a crowded queue left on time, each could leave just before it learns that it is first, and the
+    /// lock would never be granted.
+    ///
     /// - Parameters:
     ///   - ahead: The contenders that the waiter found ahead of it. Those that wait have arrived within one `timeout`.
     ///   - mayExceedTimeout: Whether a very short timeout gets the time that a waiter needs to learn that it is first.

@@ -8,10 +8,14 @@ struct WaitDeadline: Sendable {
 
     /// Returns the time until the next decision, or `nil` if the waiter leaves now.
     ///
+    /// If callers keep being cancelled, a call makes a *first attempt* with a shorter timeout, after which it leaves
+    /// and makes a second one from the back of the queue.
+    ///
     /// - Parameters:
     ///   - limit: The call's own timeout.
     ///   - isInCrowd: Whether the queue is crowded, and the waiter is not next in line.
-    ///   - overtime: Returns the ``Overtime`` after a timeout of the given length.
+    ///   - overtime: Returns how long the waiter stays after a timeout of the given length, if at all; see
+    ///     ``Overtime``.
     mutating func extend(
         limit: AdmissionDemand.Timeout?, at now: @autoclosure () -> Uptime, isInCrowd: @autoclosure () -> Bool,
         overtime: (Duration) -> Duration?
