@@ -36,6 +36,9 @@ final class ACLAnchors: Sendable {
     private let protected: Locked<Set<Key>> = Locked([])
 
     /// Protects the ACL of a keyed lock's new contender in the background, unless the session has already done so.
+    ///
+    /// A server cannot load a snapshot during which the last znode with an ACL was recreated (ZOOKEEPER-4689). This
+    /// therefore ensures that a lasting znode has the ACL too: the parent of the keys, or an empty *anchor* below it.
     func protect(_ node: NodePath, of queue: LockQueue, in session: Session) {
         let acl = queue.configuration.acl
         let client = queue.client

@@ -35,6 +35,7 @@ final class KeyPaths: Sendable {
         if isDue { KeySweep(of: parent, in: session, requestTimeout: requestTimeout).start() }
     }
 
+    /// Deletes the unused key paths after a short delay, or as soon as the client shuts down or closes.
     private func scheduleCleanup(in session: Session, of client: ZooKeeperClient) {
         let (observer, _) = session.observe(delaysShutdown: true) { [self] event in
             if case .shuttingDown = event { cleanUp(in: session, of: client) }
@@ -43,7 +44,8 @@ final class KeyPaths: Sendable {
             cleanUp(in: session, of: client)
         }
         scheduled.withLock { $0.append((observer, work)) }
-        // If the cleanup has already started, this only removes the observer.
+        // If a cleanup has already taken the paths, it may have missed the observer, which would delay a shutdown.
+        // Another cleanup then only removes that observer.
         if !table.withLock(\.hasUnusedPaths) { cleanUp(in: session, of: client) }
     }
 
@@ -71,10 +73,12 @@ final class KeyPaths: Sendable {
         }
     }
 
-    /// Deletes the unused paths, and schedules another cleanup for those that the table keeps for now.
+    /// Deletes the key paths that the session no longer uses. The table keeps those of keys with recent waiters for a
+    /// while, so this schedules another cleanup for them.
     func cleanUp(in session: Session, of client: ZooKeeperClient) {
         let run = CleanupRun(session, client)
-        // Take the observers first, because a later one belongs to paths that this cleanup may not include.
+        // This cleanup replaces the scheduled ones. Take them first, because a later one belongs to paths that this one
+        // may not include.
         let replaced = scheduled.withLock { exchange(&$0, with: []) }
         // Without a time, the table keeps no path.
         let isClientEnding = client.isShuttingDown || client.state == .closed
@@ -89,6 +93,7 @@ final class KeyPaths: Sendable {
         }
         session.batchRequests {
             if !cleanup.deletions.isEmpty { delete(cleanup.deletions, in: run) }
+            // These paths may have other contenders or an application's data, so each is read first.
             for unused in cleanup.inspections {
                 deleteIfEmpty(unused.path, in: session, deadline: run.deadline) { [self] in
                     complete([unused], $0, in: run)
@@ -106,7 +111,8 @@ final class KeyPaths: Sendable {
             for group in retry.deletions { delete(group, in: run) }
             for unused in retry.inspections {
                 deleteIfEmpty(unused.path, in: run.session, deadline: run.deadline) { [self] in
-                    // After a lost connection, `notEmpty` may only mean that the path could not be read.
+                    // A path is inspected after `badVersion` or a lost connection. In the latter case, `notEmpty` may
+                    // only mean that it could not be read, and does not show that another session uses the key.
                     let isContention = $0 == .notEmpty && failure.code == .badVersion
                     complete([unused], $0, isContention: isContention, in: run)
                 }

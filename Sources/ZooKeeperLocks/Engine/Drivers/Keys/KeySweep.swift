@@ -44,6 +44,7 @@ final class KeySweep: Sendable {
     private var keys: KeyPaths { session.services.keys }
     private var deadline: RequestDeadline { .firm(after: requestTimeout) }
 
+    /// Lists the keys, and begins to delete the empty paths that other sessions have left behind.
     func start() {
         // A process that takes one lock and exits should sweep too. A shutdown limits how long it waits for this.
         let (observer, _) = session.observe(delaysShutdown: true) { [self] event in

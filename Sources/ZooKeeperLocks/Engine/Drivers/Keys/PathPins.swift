@@ -24,8 +24,10 @@ final class PathPins: Sendable {
 
     private var deadline: RequestDeadline { .keepingPlace(after: lockQueue.client.configuration.requestTimeout) }
 
-    /// Pins a path that existed a moment ago, and then calls `completion`. It reports only a lack of room. After any
-    /// other failure, the entry transaction either succeeds without the pin or reports the cause itself.
+    /// Creates a *pin*, an ephemeral child that keeps other clients from deleting a path that existed a moment ago.
+    ///
+    /// `completion` receives a failure only if the session has no room for another ephemeral znode. After any other
+    /// failure, the entry transaction either succeeds without the pin or reports the cause itself.
     func pin(
         _ path: NodePath, attempt: Int = 1, hasAudited: Bool = false,
         completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
@@ -47,7 +49,8 @@ final class PathPins: Sendable {
             if case .failure(let failure) = result {
                 if failure.outcomeIsUnknown { session.abandonCreate(of: node) }
                 if failure.code == .tooManyEphemeralNodes {
-                    // The session may be counting znodes that other clients have deleted.
+                    // The session may be counting znodes that other clients have deleted. An audit corrects that, so
+                    // try once more after it.
                     guard hasAudited else {
                         return session.auditIfDue {
                             self.pin(path, attempt: attempt, hasAudited: true, completion: completion)
