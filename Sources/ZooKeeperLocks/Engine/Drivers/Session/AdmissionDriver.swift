@@ -59,8 +59,9 @@ final class AdmissionDriver: Sendable {
         }
     }
 
-    /// Requests room for a call, without calling `waiter`. Pass the result to ``start(_:for:in:)``, and end the
-    /// reservation when the call has stopped waiting or has deleted its znodes.
+    /// Requests that a call may enter its queues, which reserves room for its znodes within the session's limit on
+    /// ephemeral znodes. This does not call `waiter`. Pass the result to ``start(_:for:in:)``, and end the reservation
+    /// when the call has stopped waiting or has deleted its znodes.
     func request(_ demand: AdmissionDemand, for waiter: Waiter, in session: Session) -> (Reservation, Start) {
         // In a session that has ended, the call counts as admitted, and its requests fail with the reason for that.
         let noTicket = Queue.Ticket.max
@@ -78,7 +79,7 @@ final class AdmissionDriver: Sendable {
             guard result.verdict == .queued else { return }
             // A queued call has no verdict yet, but must learn of a shutdown that has already begun.
             start.event = state.shutdownStage.map { .shuttingDown($0) }
-            // An update starts the timer, and admits calls unless a task is about to do that.
+            // An update must start the timer, or admit calls if any may enter and no task is about to admit them.
             start.needsUpdate = state.timer == nil || (state.queue.isOpen(conditions) && !state.isAwaitingThread)
         }
         return (
@@ -110,8 +111,10 @@ final class AdmissionDriver: Sendable {
             guard !state.isAdmitting, state.queue.isOpen(conditions) else { return }
             isAdmitting = immediately || !hasLargeBacklog.load(ordering: .relaxed)
             state.isAdmitting = isAdmitting
-            guard !isAdmitting, !state.queue.lines.byGroup.isEmpty else { return }
-            // The calls in those lines await no lock, so a task can admit them. One such task is enough.
+            if isAdmitting { return }
+            // A task can admit only calls that are not held back for a busy lock. One such task is enough.
+            let hasCandidates = !state.queue.lines.byGroup.isEmpty
+            guard hasCandidates else { return }
             needsTask = !state.isAwaitingThread
             state.isAwaitingThread = true
         }
@@ -138,11 +141,12 @@ final class AdmissionDriver: Sendable {
                     event = .rejected(state.queue.noRoomFailure("no room for a call that does not wait", conditions))
                 }
                 guard let waiter else { return }
-                // A call that has only moved to another line gets no event.
+                // A call that has only been requeued gets no event.
                 if let event { waiter.admissionChanged(event, in: session) }
             }
         }
-        // The session may be counting znodes that other clients have deleted.
+        // A call lacks room for its ephemeral znodes, but the session may be counting some that other clients have
+        // deleted. An audit corrects that.
         if lacksRoom { session.auditIfDue() }
     }
 

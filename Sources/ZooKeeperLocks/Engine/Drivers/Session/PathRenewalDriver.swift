@@ -55,7 +55,10 @@ final class PathRenewalDriver: Sendable {
 
     func hasWaiters(for path: NodePath) -> Bool { state.withLock { $0.runs[path]?.waiters.isEmpty == false } }
 
-    /// Starts to renew a path, unless that is in progress. Without a waiter, recent failures postpone it.
+    /// Starts to renew a path, unless that is in progress.
+    ///
+    /// - Parameter waiter: A call that cannot enter the queue before the renewal, or `nil` to renew the path in the
+    ///   background. Recent failures or too many other renewals postpone the latter.
     func renew(
         _ path: NodePath, in session: Session, for waiter: Waiter?, makeAttempt: @escaping @Sendable () -> PathRenewal
     ) {
@@ -71,6 +74,7 @@ final class PathRenewalDriver: Sendable {
             isActive.store(true, ordering: .relaxed)
             return (isNew, state.runs[path]?.position)
         }
+        // A renewal reports the contenders that delay it when it first finds them, which a later waiter has missed.
         if let position { waiter?.onBusy(position) }
         if isNew { start(Context(session: session, makeAttempt: makeAttempt), after: .zero) }
     }
@@ -118,7 +122,8 @@ final class PathRenewalDriver: Sendable {
                 }
             for waiter in waiters {
                 if isFirstReport { waiter.onBusy(position) }
-                // Readers and holders of permits may themselves be waiting for this call, so it fails after its limit.
+                // Only a call that could share the lock has a limit. Readers and holders of permits may themselves be
+                // waiting for such a call, so it fails instead of deadlocking.
                 if isHeadShared, let limit = waiter.sharingLimit, limit < .now {
                     waiter.completion(.failure(.exhausted(Self.busyRemedy)))
                 }
@@ -130,8 +135,8 @@ final class PathRenewalDriver: Sendable {
         state.withLock { $0.runs[attempt.path]?.waiters.replaceSubrange(waiters.indices, with: remaining) }
     }
 
-    /// Removes the attempt's marker and logs its outcome. Then completes the waiting calls, or tries again for them
-    /// after a temporary failure.
+    /// Removes the attempt's *marker*, the contender with which it joined the queue, and logs its outcome. Then
+    /// completes the waiting calls, or tries again for them after a temporary failure.
     private func finish(_ attempt: PathRenewal, _ outcome: PathRenewal.Outcome, _ context: Context) {
         let session = context.session
         let path = attempt.path
@@ -162,7 +167,8 @@ final class PathRenewalDriver: Sendable {
                 metadata: ["zookeeper.lock.path": "\(path)"])
         }
         if retries { return start(context, after: Self.retryPause) }
-        // The end of the session reaches the calls separately.
+        // The calls fail if the renewal is impossible, and otherwise enter the queue again. The end of the session
+        // reaches them separately.
         for waiter in waiters where !hasEnded {
             waiter.completion(remedy.map { .failure(.exhausted($0)) } ?? .success(()))
         }
