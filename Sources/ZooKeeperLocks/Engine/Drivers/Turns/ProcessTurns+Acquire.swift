@@ -56,8 +56,10 @@ extension ProcessTurns {
 
         func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
 
-        /// Decides whether the task keeps waiting. The crowd can be among this process's tasks, or in the queue of
-        /// znodes.
+        /// Returns how much longer the task waits now that its timer has fired, or `nil` if it times out.
+        ///
+        /// A shortened first attempt ends early only in a crowd of waiters, which can be among this process's tasks or
+        /// in the queue of znodes; see ``WaitDeadline``.
         func takeOvertime() -> Duration? {
             let ticket = turns.waitingContender?.ticket
             var isCrowdedLocally: Bool {
@@ -100,7 +102,8 @@ extension ProcessTurns {
         if let turn = takeTurn() {
             onPosition?(turn.contender.position(ahead: 0))
             if let limit = lockQueue.configuration.maximumHold { turn.limitHold(to: limit) }
-            // The caller is running, so it has received the grant. Only a body still has to collect it.
+            // The client releases a grant that does not reach the application in time. The caller is running, so it has
+            // received this one, and only a body can still be late.
             if call.collector == .body, let session = turn.contender.session { turn.awaitCollection(in: session) }
             let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
             observed?.ended(with: lease, isHandover: false)
@@ -133,6 +136,8 @@ extension ProcessTurns {
             try plan.begin(call, in: lockQueue)
             let (waiter, ahead) = try startWait(
                 share, lockQueue, following: plan, mayMakeTwoAttempts: previous == nil, onPosition)
+            // If the call is cancelled in a crowded queue, the history needs the holder that it found, to tell an
+            // overloaded lock from one slow holder.
             let holderHash =
                 state.withLock { $0.holder?.turn.token.hashValue }
                 ?? waitingContender?.driver.lastKnownPosition?.head.hashValue
@@ -185,6 +190,7 @@ extension ProcessTurns {
         if plan.limit?.length == .zero, heldNode == nil { throw noResponseError() }
         let waiter = Waiter(
             in: self, following: plan, onPosition: onPosition, maximumHold: lockQueue.configuration.maximumHold)
+        // The session gives nested calls priority, so pass that on to the contender on which this call depends.
         if plan.caller.depth > 0 { deepen(to: plan.caller.depth) }
         switch requestTurn(waiter, mayWait: !plan.onlyIfAvailable, for: share) {
         case .taken: return (waiter, 0)
@@ -193,6 +199,8 @@ extension ProcessTurns {
             guard heldNode == nil else { throw .timedOut(lockQueue.path, ahead: ahead, holder: nil) }
             throw Timeout(path: lockQueue.path, ahead: ahead, wasBlocked: true).error(of: lockQueue.client)
         case .waits(let ticket, let ahead):
+            // If deadlines keep cancelling this lock's callers, the call makes a shorter first attempt; see
+            // `CancellationHistory`.
             let services = mayMakeTwoAttempts ? lockQueue.client.currentSession?.services : nil
             let first = services.flatMap { lockQueue.firstAttempt(timeout: plan.timeout, $0) }
             waiter.progress.withLock {

@@ -78,6 +78,8 @@ final class ProcessTurns: Sendable {
     ///
     /// - Parameter share: The requested lock's reference to these turns.
     func requestTurn(_ waiter: Waiter, mayWait: Bool, for share: Share) -> Machine.TurnResponse {
+        // The process's position comes from its contender if that holds the lock, or from its latest report if it
+        // waits. Both are `nil` while no position is known.
         let (result, holdingContender, waitingPosition) = step {
             state -> (Machine.TurnResponse, Contender?, QueuePosition?) in
             let result = state.machine.request(waiter, mayWait: mayWait)
@@ -123,6 +125,8 @@ final class ProcessTurns: Sendable {
         // Never pass an expired lease on to the next turn.
         if let loss = turn.contender.currentLoss(nil) { lost(node, loss) }
         let now = now
+        // A write of an interrupted turn may still be in flight. A new znode gives the next turn a token with a higher
+        // zxid, which can fence that write off.
         let needsNewNode = turn.wasInterrupted && lockQueue.client.behavior.fencesInterruptedTurns
         return step { state in
             if needsNewNode { state.machine.revoked(node) }
@@ -240,6 +244,8 @@ final class ProcessTurns: Sendable {
 
     // MARK: Other contenders
 
+    /// Finds out whether other contenders are waiting behind the znode that this process holds, and watches for new
+    /// ones. The machine needs that to decide how long it may keep the znode for further turns.
     func listQueue(_ contender: Contender, _ node: Int) {
         guard let session = contender.session else { return step { $0.machine.listingFailed(node) } }
         let path = lockQueue.path
