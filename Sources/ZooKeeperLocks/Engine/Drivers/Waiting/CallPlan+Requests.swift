@@ -33,6 +33,7 @@ extension CallPlan {
         with client: ZooKeeperClient, on path: NodePath, lock: NodePath? = nil, holding lease: Lease? = nil,
         _ request: () async throws(ZooKeeperError) -> Value
     ) async throws(LockError) -> Value {
+        // A call with a timeout of zero does not wait for other contenders, but still needs time for a response.
         let limit = waits ? deadline?.instant : client.behavior.responseDeadline
         // Servers that reject every request still count as responding, so a shutdown cannot wait for their silence.
         var mustStop: Bool {
@@ -44,8 +45,11 @@ extension CallPlan {
                 until: limit, while: { _ in !mustStop && lease?.isHeld != false },
                 {
                     () async throws(ZooKeeperError) in
+                    // The client releases a grant whose task seems to hang before it starts its work. This task is
+                    // running.
                     lease?.holder.postponeCollection()
-                    // A call that does not wait repeats no request after a timeout.
+                    // A request that would only be repeated after a timeout keeps its place in a backlog. A call that
+                    // does not wait repeats no request after a timeout.
                     guard waits else { return try await request() }
                     return try await ZooKeeperClient.keepingPlace(request)
                 })
@@ -81,7 +85,8 @@ extension CallPlan {
 
     /// Runs `requests`. At the time that `mode` specifies, a graceful shutdown ends the call like a wait in a queue.
     ///
-    /// - Parameter exemption: Replaces the exemption of the calling task.
+    /// - Parameter exemption: Which shutdowns the call outlasts because a holder may need it in order to finish, or
+    ///   `nil` to determine that for the calling task.
     static func endingAtShutdown<Value: Sendable>(
         of client: ZooKeeperClient, on path: NodePath, operation: String = "acquire", mode: ShutdownMode = .whenSilent,
         exemption: ShutdownExemption? = nil,
@@ -119,7 +124,8 @@ extension CallPlan {
                     if exemption.endsWait(on: client), mode == .immediately || isSilent || isOverdue {
                         hasEnded.resolve(())
                     }
-                    // Pause the checks for as long as the session lasts and no shutdown has begun.
+                    // Pause the checks for as long as the session lasts and no shutdown has begun. The sleep observes
+                    // both itself, so it needs no other wake-up.
                     if let session = client.currentSession { await client.sleep(until: Promise(), in: session) }
                 }
             }

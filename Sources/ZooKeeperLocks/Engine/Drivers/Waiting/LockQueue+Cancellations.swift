@@ -3,7 +3,8 @@ import _ZooKeeperMutex
 
 /// Applies the session's ``CancellationHistory`` to the calls of one queue, or of a multi-lock's `queues`.
 extension LockQueue {
-    /// Records that the current task's call was served or, in its queue or its body, cancelled.
+    /// Records that the current task's call was served or, in its queue or its body, cancelled. From these records, the
+    /// session predicts whether deadlines will cancel the next callers of a crowded lock.
     @inline(never) func recordEnd(of wait: CancellationHistory.Wait, in queues: LockTicket.Queues? = nil) {
         guard client.behavior.anticipatesCancellations, !configuration.isLongRunning, !configuration.sharesResult else {
             return
@@ -16,6 +17,9 @@ extension LockQueue {
     }
 
     /// Returns the timeout of a call's first attempt, or `nil` if it needs only one.
+    ///
+    /// While deadlines keep cancelling the callers of an overloaded lock, each grant would go to a call that has no
+    /// time left for its body. Calls then leave the queue early, and make a second attempt from its back.
     func firstAttempt(in queues: LockTicket.Queues? = nil, timeout: Duration?, _ services: SessionServices)
         -> AdmissionDemand.Timeout?
     {

@@ -53,7 +53,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
     /// Saves most calls the mutex when they read ``firstAttempt``.
     private let hasFirstAttempt: Atomic<Bool> = Atomic(false)
 
-    /// - Parameter previous: The call's first attempt, if this is the second.
+    /// - Parameter previous: The call's first attempt, if this is the second. The call has then left a crowded queue
+    ///   early, and its wait counts from the start of that attempt; see ``CancellationHistory``.
     init(
         _ lockQueue: LockQueue, queues: Queues? = nil, _ plan: consuming WaitPlan, observed: ObservedWait? = nil,
         after previous: AdmissionDemand.Timeout? = nil, onPosition: (@Sendable (QueuePosition) -> Void)?
@@ -122,6 +123,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
     private func requestAdmission(in session: Session) {
         let services = session.services
         if let (path, name) = blockingOrphan(in: services), !state.withLock({ $0.isEnded }) {
+            // The call would wait behind a znode that this client failed to delete. Retry that, and then request
+            // admission again.
             return remove(name, at: path, in: session)
         }
         var demand = demand(in: session)
@@ -131,7 +134,8 @@ final class LockTicket: CallWait, AdmissionWaiter {
             demand.caller.depth = state.depth
             let mayMakeTwoAttempts = exchange(&state.mayMakeTwoAttempts, with: false)
             if mayMakeTwoAttempts, let first = lockQueue.firstAttempt(in: queues, timeout: plan.timeout, services) {
-                // The call is admitted like one with the shorter timeout of its first attempt; see `CancellationHistory`.
+                // Deadlines keep cancelling this lock's callers, so the call makes a shorter first attempt, and is
+                // admitted like one with that timeout; see `CancellationHistory`.
                 hasFirstAttempt.store(true, ordering: .releasing)
                 state.deadline.firstAttempt = first
                 demand.timeout = first
@@ -147,9 +151,11 @@ final class LockTicket: CallWait, AdmissionWaiter {
     /// An entry takes one share of the ``EntryWindow`` for each znode, and another for this many bytes of paths and data.
     private static let bytesPerWindowShare = 512
 
-    /// Describes the call and the room that it needs to the session's ``AdmissionQueue``.
+    /// Describes the call to the session's ``AdmissionQueue``. That counts `bytes` towards the limit on ephemeral
+    /// znodes, and `weight` towards the limit on concurrent entries.
     private func demand(in session: Session) -> AdmissionDemand {
-        // Readers are granted the lock together, so limiting them would leave most behind the next writer.
+        // A call that avoids a long queue waits in the client instead. Readers are granted the lock together, so
+        // holding them back would leave most behind the next writer.
         var demand = AdmissionDemand(
             kind: lockQueue.policy.isExclusive ? .exclusive : .shared, path: lockQueue.path,
             parentHash: lockQueue.parentHash, waits: !plan.onlyIfAvailable,
@@ -179,11 +185,13 @@ final class LockTicket: CallWait, AdmissionWaiter {
             }
             contender?.driver.enterQueueUnlessBusy(in: session)
         case .rejected(let failure):
+            // The call's znodes would exceed the session's limit on ephemeral znodes.
             let canNeverFit = failure.wasNeverSent
             if canNeverFit { return fail(failure) }
             let hasAudited = state.withLock { exchange(&$0.hasAudited, with: true) }
             if hasAudited { return fail(failure) }
-            // The session may be counting znodes that other clients have deleted.
+            // The session may be counting znodes that other clients have deleted. An audit corrects that, so try once
+            // more after it.
             session.auditIfDue { self.requestAdmission() }
         case .shuttingDown(let stage):
             if let contender = state.withLock({ $0.contender }) { return contender.handleClientShutdown(stage) }
@@ -207,9 +215,11 @@ final class LockTicket: CallWait, AdmissionWaiter {
         }
     }
 
-    /// Called whenever a listing shows that the znode `name` must wait. Once the call has found a queue crowded, this
-    /// collects the evidence for the ``CancellationHistory``: the start of the wait, and the head of each listing, up
-    /// to as many as the call has queues.
+    /// Called whenever a listing shows that the znode `name` must wait.
+    ///
+    /// Once the call has found a queue crowded, this records the start of the wait, and the head of each listing, up to
+    /// as many as the call has queues. If calls are cancelled, the ``CancellationHistory`` uses those heads to tell an
+    /// overloaded lock from one slow holder.
     func recordWait(of name: String, _ view: QueueView) {
         let isCrowded = Overtime.isCrowded(ahead: view.ahead, policy: lockQueue.policy)
         let reservation = state.withLock { state in
@@ -250,8 +260,10 @@ final class LockTicket: CallWait, AdmissionWaiter {
             && Overtime.waiters(among: driver.contendersAhead, policy: lockQueue.policy) > 0
     }
 
-    /// Returns the ``Overtime`` after a timeout of this length, or `nil` if the call leaves on time. Overtime is only
-    /// for a call that waits behind other contenders while the servers respond.
+    /// Returns how long the call stays in its queue after a timeout of this length, or `nil` if it leaves on time.
+    ///
+    /// Without this ``Overtime``, every waiter of a crowded queue could time out just before its grant. It is only for
+    /// a call that waits behind other contenders while the servers respond.
     func takeOvertime(after timeout: Duration) -> Duration? {
         guard let driver = state.withLock({ $0.contender })?.driver, !plan.onlyIfAvailable, driver.hasWaited,
             client.isServerResponding, let roundTrip = reservation?.writeLatency
@@ -259,7 +271,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         let overtime = Overtime.length(
             timeout: timeout, ahead: driver.contendersAhead, policy: lockQueue.policy, roundTrip: roundTrip,
             mayExceedTimeout: client.behavior.extendsShortTimeouts, random: .random(in: 0..<1))
-        // Tasks that take turns share this ticket, and another one may still be in its overtime.
+        // Never clear the flag. Tasks that take turns share this ticket, and another one may still be in its overtime.
         if overtime != nil { state.withLock { $0.hasOvertime = true } }
         return overtime
     }
@@ -269,6 +281,7 @@ final class LockTicket: CallWait, AdmissionWaiter {
         Contender.cleanupTimeout - (state.withLock { $0.hasOvertime } ? Overtime.maximum : .zero)
     }
 
+    /// Stops waiting. If the call has a contender, that reports the outcome. Otherwise the wait ends here.
     private func abandon(_ reason: QueueMachine.ExitReason) {
         let (contender, wasEnded) = state.withLock { state in
             let wasEnded = state.isEnded
@@ -276,9 +289,11 @@ final class LockTicket: CallWait, AdmissionWaiter {
             state.isEnded = state.contender == nil
             return (state.contender, wasEnded)
         }
-        // A first attempt reports no error, so it needs none of the requests that explain a timeout.
         if let contender {
-            return contender.abandonWait(reason == .timedOut && firstAttempt != nil ? .cancelled : reason)
+            // A second attempt follows instead of an error. Leaving as cancelled saves the requests that explain a
+            // timeout.
+            let hasFirstAttemptExpired = reason == .timedOut && firstAttempt != nil
+            return contender.abandonWait(hasFirstAttemptExpired ? .cancelled : reason)
         }
         guard !wasEnded else { return }
         let delay = state.withLock { $0.reservation.take() }?.expire()
