@@ -35,6 +35,7 @@ extension Contender: LeaseHolder {
         if let until = session?.validUntil(confirmed: configuration.waitsForConfirmedLease), Uptime.now < until {
             return nil
         }
+        // The lease has probably expired. `validUntil` decides that, and also covers a session that reports no lease.
         guard ContinuousClock.now >= validUntil else { return nil }
         // Record the expiry, so that once one caller has seen it, the lease stays expired for all callers.
         endEarly(.leaseExpired)
@@ -142,6 +143,8 @@ extension Contender: LeaseHolder {
         if previous == .delayingRelease { requestRelease() }
     }
 
+    /// Releases the lock of a holder that has exceeded `maximumHold`. If its finished work is being recorded, the
+    /// release waits for ``endRecording()``, so that the next holder does not repeat that work.
     func forceRelease(after limit: Duration) {
         let isRecording = state.withLock { state in
             state.holdState.isOverdue = true

@@ -139,6 +139,7 @@ final class Contender: Sendable {
         }
         if case .granted(let grant) = outcome {
             if ticket.plan.collector != nil {
+                // Release the lock again unless the task starts its work in time, because a hung task would keep it.
                 awaitCollection(in: grant.session, callSince: ticket.reservation?.arrival)
             }
             // Measure the hold from the grant rather than from when the task resumes, because that task may itself be

@@ -184,10 +184,12 @@ final class LockQueue: Sendable {
 
     /// Records a failed wait for metrics, tracing and the ``CancellationHistory``, and returns the error to throw.
     @inline(never) private func report(_ error: consuming LockError, of ticket: LockTicket) -> LockError {
+        // An obstacle is a reason why the wait could not succeed, such as a lock that the caller itself holds.
         let error = ticket.plan.hasObstacle ? ticket.plan.explaining(error) : error
         if let wait = ticket.crowdedWait, Task.isCancelled { recordEnd(of: wait, in: ticket.queues) }
         if case .permitsDisagree = error, configuration.readInitialData != nil {
-            // A semaphore in transition tries again with the number that it found, or else reports the error itself.
+            // Only `PermitTransition` sets `readInitialData`. It accepts two numbers of permits during a rolling
+            // update, so it tries again with the number that it found, or else reports the error itself.
             ticket.observed?.discard()
         } else {
             ticket.observed?.ended(with: error, timeout: ticket.plan.timeout)

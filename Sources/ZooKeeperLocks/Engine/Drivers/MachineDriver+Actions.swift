@@ -13,8 +13,8 @@ extension MachineDriver {
             if hasWaitingTask { core.contenderToResume = core.contender }
             return (core.machine.isEnded, core.machine.hasWaited)
         }
-        // A call that has failed keeps its share of the window until the servers respond. Otherwise, each would make room
-        // for another entry to a silent server.
+        // The session limits how many calls enter their queues concurrently, and a settled call no longer counts. One
+        // that has failed counts until the servers respond, or each would let another entry go to a silent server.
         guard !isEnded, case .granted = outcome else { return }
         ticket.reservation?.advance(to: .settled)
         // During a long hold, an exclusive holder may record its predecessor as the last head.

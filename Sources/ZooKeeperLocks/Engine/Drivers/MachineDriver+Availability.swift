@@ -8,7 +8,8 @@ extension MachineDriver {
         session.batchRequests { checkAvailability(in: session) }
     }
 
-    /// Remembers the outcome of a call that does not wait.
+    /// Remembers whether a call that does not wait has found its queue busy, so that the session's next such calls can
+    /// read that queue before they enter it.
     func recordAvailability(_ outcome: Contender.Outcome) {
         switch outcome {
         case .granted(let grant):
@@ -27,19 +28,22 @@ extension MachineDriver {
         .init(pathHash: pathHash(ofQueue: queue), claim: lockQueue.policy.claim)
     }
 
+    /// Returns whether a call that does not wait should read its queues before it enters them.
     private func expectsBusyQueue(in session: Session) -> Bool {
+        // During a shutdown, the call enters, so that it reports the shutdown and not a busy lock.
         if client.isShuttingDown { return false }
         if configuration.expectsBusyQueue { return true }
-        // The caller expects to be notified of its position, which only a znode has. A shared contender has that handler
-        // whether or not its tasks do.
-        guard ticket.onPosition == nil || configuration.turns != nil else { return false }
+        // Only a znode has a position to report. A contender that tasks share has this handler whether or not they do.
+        let callerExpectsPosition = ticket.onPosition != nil && configuration.turns == nil
+        if callerExpectsPosition { return false }
         let now = Uptime.now
         return session.services.availability.withLock { recent in
             (0..<queueCount).contains { recent.busyQueues.contains(busyQueue($0), at: now) }
         }
     }
 
-    /// Reads whether the queues are busy, and enters them unless that rejects the call.
+    /// Reads whether the queues are busy, and enters them unless that rejects the call, which does not wait. In a busy
+    /// queue, its znode would only make the next such call fail too.
     private func checkAvailability(in session: Session) {
         let initial = AvailabilityCheck(
             paths: paths, policy: lockQueue.policy, acl: configuration.acl, stripes: ticket.queues?.stripes)
@@ -58,7 +62,8 @@ extension MachineDriver {
         }
         @Sendable func send(_ query: AvailabilityCheck.Query) {
             guard case .list(let queue) = query else {
-                // The call has no place in the admission window once it ends, so nothing would limit these requests.
+                // These requests can outlast the call, which the session then no longer counts. They therefore time out
+                // even in a backlog, where nothing else would limit their number.
                 let deadline = RequestDeadline.firm(after: client.configuration.requestTimeout)
                 return session.submit(initial.request(for: query), deadline: deadline) { result in
                     let expiry = Uptime.now + session.timeout

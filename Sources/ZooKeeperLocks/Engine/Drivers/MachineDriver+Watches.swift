@@ -46,7 +46,8 @@ extension MachineDriver {
                 entry.post(.inQueue(queue, event))
             }
         } catch  where keepsWaiting(despite: error) {
-            // The machine treats this failure as temporary, and tries again.
+            // The session has too many watches, but a job or an election must keep waiting. The machine treats
+            // `throttled` as temporary, and tries again.
             entry.post(.inQueue(queue, queueRequest.event(.failure(RequestFailure(.throttled)))))
         } catch {
             entry.post(.inQueue(queue, queueRequest.event(.failure(error))))
@@ -88,6 +89,7 @@ extension MachineDriver {
                 entry.post(.inQueue(queue, queueRequest.event(result.map { _ in .done })))
             }
         } catch  where keepsWaiting(despite: error) && !owns(name) {
+            // The session has too many watches, but a job or an election must keep waiting.
             poll(name, in: queue, entry)
         } catch {
             entry.post(.inQueue(queue, queueRequest.event(.failure(error))))

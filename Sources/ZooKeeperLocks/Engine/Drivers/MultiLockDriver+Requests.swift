@@ -44,8 +44,8 @@ extension MultiLockDriver {
             return (core.usedExtraSequenceNumber, handoffs)
         }
         let firstQueues = Set(first)
-        // A transaction reports an extra sequence number only for its first entry, which is in the queue with the index
-        // 0.
+        // The entry's transaction may have used up an extra sequence number for a temporary znode. It reports that only
+        // for the queue with the index 0.
         let emptied = nodes.filter { firstQueues.contains($0.queue) }.compactMap { node in
             QueueAccess.emptiesThrough(
                 SequenceNumber(ofName: node.name), usedExtraSequenceNumber: usedExtra && node.queue == 0,
@@ -64,7 +64,8 @@ extension MultiLockDriver {
             }
             entry.post(.removedAll($0.map { _ in }))
         }
-        // A record can fail on a stale version, and a caller that has continued cannot wait for a retry.
+        // Recording a last head can fail on a stale version, and a caller that has continued cannot wait for a retry. A
+        // plain deletion therefore follows immediately.
         if !recording.isEmpty, !configuration.awaitsRelease {
             session.submit(MultiLockMachine.deletion(of: nodes, recording: [:], in: paths), deadline: deadline) { _ in }
         }
@@ -72,12 +73,17 @@ extension MultiLockDriver {
     }
 
     /// Enters all queues in one transaction.
+    ///
+    /// *Pins* are temporary children that keep other clients from deleting the paths until then. *Protections* add
+    /// placeholders to the transaction, which keep its znodes visible on servers that replay their log incorrectly.
     private func create(_ prefix: String, _ entry: Entry) {
+        // An entry that would disturb the renewal of a path is not sent.
         if let event = renewalObstacle(entry) {
             unpinPaths()
             return entry.post(event)
         }
-        // Join first, because the table keeps its predictions for a retry only if it counts this contender.
+        // Register the keys first. A protection needs the next sequence number of a key, which the session keeps for a
+        // retry only if it counts this contender.
         joinKeys(entry)
         let (isPinned, expectsEmptyQueues) = withCore { core in
             core.usedExtraSequenceNumber = false
@@ -109,6 +115,7 @@ extension MultiLockDriver {
             if isPinned, !result.wasRejectedTemporarily { unpinPaths() }
             let outcomes = joint.outcomes(of: result).mapError { recordPlaceholderFailure($0) }
             if configuration.keyedParent != nil, let node = try? outcomes.get().first?.node {
+                // Key paths are recreated constantly, which can break a snapshot unless a lasting znode has their ACL.
                 entry.services.aclAnchors.protect(node, of: lockQueue, in: entry.session)
             }
             let isFirstByQueue = (try? outcomes.get())?.enumerated().map { queue, outcome in
@@ -124,7 +131,8 @@ extension MultiLockDriver {
     /// Creates the paths of all queues concurrently, because a failed transaction reports only the first missing path.
     /// For a striped lock, the parent of the stripes is created first, because its data describes their layout.
     private func createParents(_ step: Int, _ entry: Entry) {
-        // If the paths have already vanished once, each is pinned as soon as it exists.
+        // If the paths have already vanished once, each gets a pin as soon as it exists. That is a temporary child,
+        // which keeps other clients from deleting the path as empty.
         let pins = pinsIfPathsVanish(entry)
         let createAll: @Sendable () -> Void = { [self] in
             for (queue, path) in paths.enumerated() {
@@ -159,6 +167,9 @@ extension MultiLockDriver {
 
     func unpinPaths() { withCore { $0.driverState.pins.take() }?.removeAll() }
 
+    /// Creates a path and its missing parents, unless it exists.
+    ///
+    /// - Parameter queue: The index of the queue with this path, or `nil` for the parent of the stripes.
     private func ensureExists(
         _ path: NodePath, _ data: [UInt8], queue: Int? = nil, _ entry: Entry,
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
@@ -166,10 +177,9 @@ extension MultiLockDriver {
         let session = entry.session
         let deadline = deadline
         let onCreate: @Sendable () -> Void = { if let queue { entry.driver.expectNewPath(ofQueue: queue) } }
+        let topmostPathWithACL = stripes?.path ?? (configuration.isWithinRecipe ? path.parent : nil)
         session.ensureExists(
-            path, data: data, acl: configuration.acl,
-            from: stripes?.path ?? (configuration.isWithinRecipe ? path.parent : nil),
-            deadline: deadline, onCreate: onCreate
+            path, data: data, acl: configuration.acl, from: topmostPathWithACL, deadline: deadline, onCreate: onCreate
         ) { result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else { return handler(result) }
             // This path may already exist while another one is missing. Check, because a client without the `create`

@@ -44,6 +44,7 @@ extension QueueDriver {
     /// Creates the contender's znode, either in a group with the session's other writes or directly; see
     /// ``QueueAccess``.
     private func create(_ prefix: String, _ entry: Entry) {
+        // An entry that would disturb a renewal of the path is not sent.
         if let event = renewalObstacle(entry) { return entry.post(event) }
         let record = Owner.record(
             label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: takesTurns,
@@ -57,6 +58,7 @@ extension QueueDriver {
             return QueueAccess.entry(of: core.machine, expectsKeyPath: expectsKeyPath || hasFoundPath)
         }
         if configuration.isSingleUse, case .direct = access { createSingleUsePaths(entry) }
+        // A protection adds placeholders, which keep the znode visible on servers that replay their log incorrectly.
         let write = QueueWrite(
             path: path,
             kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath),
@@ -79,18 +81,23 @@ extension QueueDriver {
         }
     }
 
+    /// Records what the response to the contender's create has shown, and posts it to the machine.
     private func created(
         _ result: Result<QueueWrite.Outcome, RequestFailure>, _ access: QueueAccess.Entry, _ entry: Entry
     ) {
         if case .success(let outcome) = result, case .created(let own) = outcome.response, let node = outcome.node {
             withCore { $0.driverState.created = (own.name, node) }
             if lockQueue.configuration.keyedParent != nil {
+                // Key paths are recreated constantly, which can break a snapshot unless a lasting znode has their ACL.
                 entry.services.aclAnchors.protect(node, of: lockQueue, in: entry.session)
             }
         }
         let finding = QueueAccess.finding(in: result, of: access, lockQueue.policy)
-        // An entry that tried to create the key's path has found that it exists. Any other has found it missing.
-        if case .contendedKey = finding { withCore { $0.driverState.hasFoundKeyPath = access.createsPath } }
+        if case .contendedKey = finding {
+            // Another session has created or deleted the key's path, so the entry failed. If it tried to create the
+            // path, the next one can expect that to exist. Otherwise it has found the path missing.
+            withCore { $0.driverState.hasFoundKeyPath = access.createsPath }
+        }
         let isFirst = record(finding, in: 0, entry)
         entry.post(.created(finding.result(from: result), isFirst: isFirst))
     }
@@ -108,23 +115,26 @@ extension QueueDriver {
                 of: core.machine, deleting: name, usedExtraSequenceNumber: core.usedExtraSequenceNumber,
                 hasLocalSuccessor: !handoffs.isEmpty, isAwaited: isAwaited)
         }
+        // A grouped delete can wait to share a transaction with other writes. It has no local successor and ends an
+        // uncontended hold, so the path of a single-use queue is probably no longer needed.
         if exit.isGrouped, configuration.isSingleUse, withCore({ $0.driverState.hasCreatedPath }) {
             return deleteWithPath(name, entry)
         }
         // The fast path helps only in a queue that is used again.
-        let last = configuration.isSingleUse ? nil : exit.emptiesThrough
-        if let last { entry.services.fastPaths.recordDeleteSent(sequence: last, in: path) }
+        let lastEmptiedNumber = configuration.isSingleUse ? nil : exit.emptiesThrough
+        if let lastEmptiedNumber { entry.services.fastPaths.recordDeleteSent(sequence: lastEmptiedNumber, in: path) }
         if exit.isGrouped {
             let write = QueueWrite(path: path, kind: .leave(node: node(name)))
             return entry.services.writes.submit(write, in: session, timeout: client.configuration.requestTimeout) {
-                entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
+                entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: lastEmptiedNumber, entry)
             }
         }
         let request = QueueMachine.QueueRequest.delete(name, recordingAt: version).request(on: path, .init(acl: []))
         session.submit(request, deadline: deadline) {
-            entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
+            entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: lastEmptiedNumber, entry)
         }
-        // The record can fail on a stale version, and a caller that has continued cannot wait for a retry.
+        // Recording the last head can fail on a stale version, and a caller that has continued cannot wait for a retry.
+        // A plain delete therefore follows immediately.
         if version != nil, !isAwaited { session.submit(.delete(node(name), version: nil), deadline: deadline) { _ in } }
         for handoff in handoffs { handoff() }
     }

@@ -6,8 +6,11 @@ import _ZooKeeperMutex
 /// Its paths are containers, which the servers may delete whenever they are empty. The machine therefore already handles
 /// every outcome of these steps.
 extension QueueDriver {
-    /// Creates the paths once, without waiting for the responses, unless another contender of the session is doing that.
+    /// Creates the paths of a queue that is rarely used twice, and so probably does not exist. This happens once, ahead
+    /// of the entry and without waiting for the responses, unless another contender of the session is doing it.
     func createSingleUsePaths(_ entry: Entry) {
+        // A path whose ACL keeps contenders out would remain with that ACL, because the servers do not delete a
+        // container that has never had a child.
         guard ticket.reservation?.isOnlyCall(for: lockQueue.pathHash) == true,
             configuration.acl.queueAccessFailure == nil, entry.session.isKnownUsable(configuration.acl)
         else { return }
@@ -31,6 +34,7 @@ extension QueueDriver {
     func deleteWithPath(_ name: String, _ entry: Entry) {
         let node = node(name)
         let finish: @Sendable (RequestResult) -> Void = { entry.post(.deleted(name: name, $0.map { _ in })) }
+        // The path stays if it has another child, or if its version shows that a client has written to its data.
         entry.session.submit(.commit([.delete(node, version: nil), .delete(path, version: 0)]), deadline: deadline) {
             [self] result in
             guard case .failure(let failure) = result, failure.failedOperation == Self.pathDeletionIndex else {

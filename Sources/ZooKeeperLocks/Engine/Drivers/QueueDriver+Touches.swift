@@ -3,8 +3,9 @@ import _ZooKeeperMutex
 
 /// The requests with which a semaphore's contender wakes the waiters behind it.
 extension QueueDriver {
-    /// Writes to the znode without changing its data. If another client has written to it in the meantime, for example
-    /// to request a revocation, that data is preserved.
+    /// Wakes the successor of a contender that is granted permits, by writing to the znode without changing its data.
+    /// If another client has written to it in the meantime, for example to request a revocation, that data is
+    /// preserved.
     func touch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
         let node = path.appending(unchecked: name)
         entry.session.submit(queueRequest.request(on: path, contents), deadline: deadline) { [self] result in
@@ -12,6 +13,7 @@ extension QueueDriver {
                 return entry.post(queueRequest.event(result.map { _ in .done }))
             }
             entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
+                // If the earlier write left the record unchanged, it was a touch too, so no other is needed.
                 if PermitTouch.isTouched(result, record: contents.record) {
                     return entry.post(queueRequest.event(.success(.done)))
                 }

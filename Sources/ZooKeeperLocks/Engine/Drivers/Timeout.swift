@@ -22,21 +22,24 @@ struct Timeout {
             ahead = ahead ?? count
             isBusy = true
         }
-        // A lack of room is the cause only if the call never saw the queue.
+        // The session's limit on ephemeral znodes has delayed the call. That is the cause only if the call never saw
+        // the queue.
         if case .noRoom(let failure) = delay, ahead == nil {
             var error = ZooKeeperError.timeout(
                 causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail)
             if !isResponding { error.diagnosis = .outage }
             return client.behavior.error(forTimeout: error)
         }
-        // With no contender ahead, the wait was for a quorum write.
+        // With no contender ahead, the wait was for a quorum write. The client may know of an obstacle to that: servers
+        // that reject its requests temporarily, or a failure to open a session.
         if (ahead ?? 0) == 0, let obstacle = client.timeoutError(operation: "acquire", path: path) {
             return client.behavior.error(forTimeout: obstacle)
         }
         var timedOut: LockError { .timedOut(path, ahead: ahead, holder: holder) }
         if isBusy, isResponding { return timedOut }
         // Other contenders do not explain the timeout, so a backlog or the servers caused it. Thousands of calls can
-        // expire behind a silent server, and a connection without an obstacle explains nothing.
+        // expire behind a silent server before they see the queue. For those, skip the search for the causes of an
+        // outage while the client is connected, because a connection without an obstacle explains nothing.
         let explainsOutage = ahead != nil || client.state != .connected
         return client.behavior.error(
             forTimeout: cause(in: client, isResponding: isResponding, explainsOutage: explainsOutage),
