@@ -83,7 +83,7 @@ extension BatchClaim {
         } catch {
             switch error.code {
             case .noNode: return true
-            // An owner's marker exists, or existed a moment ago.
+            // A worker holds the item, which gives the record a child, or has claimed it since the version was read.
             case .notEmpty, .badVersion: return false
             default: throw error
             }

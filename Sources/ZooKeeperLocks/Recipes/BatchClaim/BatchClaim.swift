@@ -141,6 +141,8 @@ public struct BatchClaim: Sendable {
         try await claim(items, upTo: count, CallPlan(timeout, on: client), file: file, line: line)
     }
 
+    /// Claims a batch. If this task does not run in time to receive it, the client releases the batch, and the call
+    /// makes a second attempt. The plan of that attempt has no `collector`, which makes the client keep its batch.
     func claim(_ ids: [String], upTo count: Int, _ plan: CallPlan, file: String, line: Int) async throws(LockError)
         -> ClaimedBatch
     {
@@ -154,6 +156,7 @@ public struct BatchClaim: Sendable {
         let timeout = isFirstAttempt ? plan.timeout : plan.remainder(on: client).map { max($0, .seconds(1)) }
         let limit = try client.behavior.claimLimit(timeout, on: path)
         guard limit > .zero else { throw .session(Timeout(path: path).silenceError("batch claim", of: client)) }
+        // The call counts towards the client's `maximumWaitingCalls`.
         let place = try plan.takePlace(at: path, on: client, metrics: metrics, operation: "batch claim")
         defer { place?.leave() }
         let deadline = ContinuousClock.now + limit.bounded
@@ -163,14 +166,14 @@ public struct BatchClaim: Sendable {
         }
         let isReceived = batch.receive(for: plan.collector)
         if isReceived { return batch }
-        // The client released the batch because this task did not run in time. The second attempt keeps its batch.
         return try await claim(ids, upTo: count, plan.afterReturnedGrant, file: file, line: line)
     }
 
     private func claim(
         _ items: [ItemName], upTo count: Int, by deadline: ContinuousClock.Instant, _ origin: (file: String, line: Int)
     ) async throws(LockError) -> ClaimedBatch {
-        // Other workers may hold most of the items, so at first reserve room only for the first requests.
+        // A session limits the total size of its ephemeral paths, so a call reserves room for its items. Other workers
+        // may hold most of them, so at first reserve room only for the first requests.
         var reserved = min(count, items.count, ClaimRound.maximumInFlight)
         while true {
             let session: Session
@@ -184,10 +187,11 @@ public struct BatchClaim: Sendable {
             var delay: AdmissionDelay?
             switch await claim(items, upTo: count, reserving: reserved, in: session, by: deadline, &delay, origin) {
             case .success(let batch): return batch
-            // The markers and claims were deleted with the expired session, so the items are free again.
+            // Our ephemeral znodes were deleted with the expired session, so the items are free again.
             case .failure(let failure) where failure.code == .sessionExpired && ContinuousClock.now < deadline:
                 continue
-            // The reservation was too small, or was used up by requests whose responses were lost.
+            // The reservation was too small, or was used up by requests whose responses were lost. With `wasNeverSent`,
+            // it could never fit, so a retry would not help.
             case .failure(let failure)
             where failure.code == .tooManyEphemeralNodes && !failure.wasNeverSent
                 && ContinuousClock.now < deadline:
@@ -203,7 +207,7 @@ public struct BatchClaim: Sendable {
     /// measured from the moment when the batch is confirmed.
     ///
     /// - Parameters:
-    ///   - reserved: The number of items to reserve room for.
+    ///   - reserved: The number of items to reserve room for within the session's limit on its ephemeral paths.
     ///   - delay: Receives what has delayed a failed attempt in the client.
     /// - Returns: A batch whose lease is confirmed and being renewed. On failure, no items remain claimed.
     @concurrent private func claim(
@@ -212,10 +216,10 @@ public struct BatchClaim: Sendable {
     ) async -> Result<ClaimedBatch, RequestFailure> {
         let admission = ClaimAdmission(
             self, items, count: reserved, in: session, timeout: (deadline - .now, Uptime(deadline)))
-        var result: ClaimedBatch?
+        var successfulBatch: ClaimedBatch?
         defer {
-            if result == nil { delay = admission.reservation.current?.delay }
-            admission.end(with: result)
+            if successfulBatch == nil { delay = admission.reservation.current?.delay }
+            admission.end(with: successfulBatch)
         }
         if case .failure(let failure) = await admission.wait.outcome() { return .failure(failure) }
         let run = ClaimRun(
@@ -236,7 +240,7 @@ public struct BatchClaim: Sendable {
                 await batch.releaseUnused()
                 return .failure(.shuttingDown)
             }
-            result = batch
+            successfulBatch = batch
             return .success(batch)
         }
     }

@@ -15,7 +15,10 @@ final class ClaimAdmission: AdmissionWaiter {
     /// Set unless no items were requested.
     let reservation = Promise<Reservation>()
 
-    /// Requests room for the ephemeral znodes of any `count` of the `items`, and starts to wait for it.
+    /// Requests room for any `count` of the `items` within the session's limit on the total size of its ephemeral
+    /// paths, and starts to wait for it.
+    ///
+    /// Each item needs two ephemeral znodes: its claim, and a marker whose name is a UUID; see ``ClaimPaths``.
     init(_ recipe: BatchClaim, _ items: [ItemName], count: Int, in session: Session, timeout: AdmissionDemand.Timeout) {
         let bodies = RunningBody.enclosing
         isForHolder = ShutdownExemption(for: [recipe.path], on: recipe.client, in: bodies).fromClient
@@ -25,7 +28,7 @@ final class ClaimAdmission: AdmissionWaiter {
             totalNameLength += item.node.utf8.count
             longestNameLength = max(longestNameLength, item.node.utf8.count)
         }
-        // The parents of escaped items have the longer paths.
+        // Items whose names must be escaped are stored under other parents, which have the longer paths.
         let form: ItemName.Form = items.contains { $0.form == .escaped } ? .escaped : .plain
         let parents =
             session.ephemeralSize(of: form.claims(recipe.path))
@@ -37,8 +40,9 @@ final class ClaimAdmission: AdmissionWaiter {
             wait.finish(.success(()))
             return
         }
+        let shareOfEntriesInFlight = min(count, Self.maximumWeight)
         let demand = AdmissionDemand(
-            kind: .claim, path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), timeout: timeout,
+            kind: .claim, path: recipe.path, bytes: bytes, weight: shareOfEntriesInFlight, timeout: timeout,
             caller: Nesting(of: recipe.client, in: bodies).caller(requesting: []))
         let admission = session.services.admission
         let (reserved, start) = admission.request(demand, for: self, in: session)

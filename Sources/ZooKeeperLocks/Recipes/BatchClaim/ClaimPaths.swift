@@ -42,6 +42,9 @@ extension ClaimPaths {
     }
 
     /// Returns the operations that claim an item that has no record.
+    ///
+    /// The claim excludes other workers, the record outlasts an unfinished attempt, and the marker's unique name
+    /// identifies this owner's claim.
     func firstClaim(_ ownerData: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
         // The placeholder keeps the marker visible after a faulty log replay. It is created and deleted under the
         // record, so it is used only if every client that may create a child there may also delete it.

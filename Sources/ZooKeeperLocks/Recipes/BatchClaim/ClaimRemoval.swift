@@ -78,6 +78,15 @@ struct ClaimRemoval: Sendable {
         }
     }
 
+    /// Decides how to continue after a release has failed.
+    ///
+    /// A release has three operations, in this order:
+    ///
+    /// 1. It deletes the marker, the record's child with a name unique to our claim, so that a repetition fails.
+    /// 2. It deletes or checks the record of the item's attempts, at the version that our claim wrote.
+    /// 3. It deletes the claim, which keeps other workers from the item and has the same path for every owner.
+    ///
+    /// - Parameter operations: The operations that were sent. A retry can omit the last one or two.
     private func handleFailure(
         _ failure: RequestFailure, _ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void
     ) {
@@ -90,10 +99,11 @@ struct ClaimRemoval: Sendable {
         // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
         // claim.
         case (.noNode, ClaimPaths.ReleaseIndex.claim): submit(Array(operations[..<ClaimPaths.ReleaseIndex.claim]), done)
-        // The record was deleted or changed, so the claim may belong to another owner. Delete the marker, then check.
+        // The record was deleted or changed, so the claim may belong to another owner. Delete only the marker, after
+        // which `submit` deletes the claim if it is still ours.
         case (.noNode, _), (.badVersion, _): submit(Array(operations[...ClaimPaths.ReleaseIndex.marker]), done)
-        // The leader counts the marker of an ended session as a child until it has applied the end of that session. If
-        // the child remains, free the item and leave its record.
+        // The record has another child. The leader counts the marker of an ended session as one until it has applied
+        // the end of that session. If the child remains, free the item and leave its record.
         case (.notEmpty, _):
             var next = self
             next.blockedAttempts += 1
@@ -121,9 +131,10 @@ extension ClaimRemoval {
     /// Deletes the claim if its record or marker was deleted or changed manually. The claim would otherwise block the
     /// item until the session ends.
     ///
-    /// The delete may be executed late, when another worker has claimed the item, and no marker is left to guard it. It
-    /// therefore requires a version that the other claim cannot have: a claim starts at version 0, and each of our lost
-    /// writes can raise it by one.
+    /// The delete may be executed late, when another worker has created a claim at the same path. A normal release is
+    /// safe from that because it also deletes our uniquely named marker, but none is left here. The delete therefore
+    /// requires a version that the other claim cannot have: a claim starts at version 0, and each of our lost writes
+    /// can raise it by one.
     private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {
         let deadline = RequestDeadline.keepingPlace(after: requestTimeout)
         @Sendable func retryOrFinish(_ result: RequestResult, retry: ClaimRemoval) {

@@ -41,6 +41,8 @@ struct ClaimRound: Sendable {
     /// Returns the next step, or `nil` if the round is waiting for a response or has finished.
     mutating func next() -> Step? {
         guard !isListing, inFlight.count < min(Self.maximumInFlight, wanted - obtained.count) else { return nil }
+        // If other workers held many of the requested items and many remain, one listing can save a request for each
+        // item that is held.
         if takenSinceListing >= Self.listingThreshold, names.count - nextIndex >= Self.listingThreshold {
             isListing = true
             return .list

@@ -62,6 +62,8 @@ final class ClaimRun: RequestOwner {
 
     var hasEnded: Bool { core.withLock { $0.isFinished } }
 
+    /// Claims the items and returns their batch. After a failure, it waits briefly for the release of those it has
+    /// claimed.
     func run() async -> Outcome {
         // An enclosing body that has lost its lease must end quickly, so a failed run then stops waiting for its
         // cleanup.
@@ -79,7 +81,8 @@ final class ClaimRun: RequestOwner {
             }
         } onCancel: {
             end(RequestFailure(.cancelled))
-            // The observer ignores a loss until the run has failed, so repeat an earlier notification.
+            // If the enclosing lease was lost before this cancellation failed the run, the closure above has ignored
+            // that loss, so call it again.
             enclosingLoss?.notifyAgain()
         }
     }
@@ -126,13 +129,15 @@ final class ClaimRun: RequestOwner {
                     previousOwner: $0.previous), $0.paths)
         }
         let batch = ClaimedBatch(recipe, claimed, session, label: label, file: origin.file, line: origin.line)
-        // If its task does not collect a batch in time, the client releases that batch, but only once for each call.
-        let mayReturnGrant = recipe.collector != nil
-        if mayReturnGrant, !batch.isEmpty { batch.awaitCollection(in: session) }
+        // The client releases a batch that its task does not collect in time, so that a hung task cannot block the
+        // items. It does so only once for each call, whose second attempt has no `collector`.
+        let isFirstAttempt = recipe.collector != nil
+        if isFirstAttempt, !batch.isEmpty { batch.awaitCollection(in: session) }
         core.withLock { $0.batch = batch }
     }
 
-    /// Adds the claimed items of each form to `held`, and then continues the round.
+    /// Adds the items that any worker has claimed to `held`, and then continues the round. Plain and escaped names have
+    /// separate parents, so each of the `forms` needs its own listing.
     private func list(_ forms: [ItemName.Form], held: [String] = []) {
         guard let form = forms.last else {
             core.withLock { $0.round.recordListing(held) }
@@ -142,7 +147,8 @@ final class ClaimRun: RequestOwner {
             [self] result in
             // A listing only saves requests, so the round can continue without it.
             guard case .success(.children(let names, _)) = result else { return list(forms.dropLast(), held: held) }
-            list(forms.dropLast(), held: held + (form == .plain ? names : form.items(named: names).map(\.id)))
+            let unescapedNames = form == .plain ? names : form.items(named: names).map(\.id)
+            list(forms.dropLast(), held: held + unescapedNames)
         }
     }
 
@@ -194,6 +200,7 @@ final class ClaimRun: RequestOwner {
 
     // MARK: Responses
 
+    /// Passes a response to the state machine of the item at `index`, and performs the next step outside the mutex.
     private func handle(_ response: ItemClaim.Response, _ index: Int) {
         enum Next {
             case send(ItemClaim.Operation), sendLater(ItemClaim.Operation), advance
@@ -255,7 +262,8 @@ final class ClaimRun: RequestOwner {
             end(failure)
         case .release(let removal): removal.start()
         case .restart(let removal):
-            // A server may still execute the abandoned claim, so the next one needs a marker with another name.
+            // A server may still execute the abandoned claim. A claim is recognized by the unique name of its marker
+            // znode, so the next one needs another name.
             removal.startIfClaimArrives()
             newMarkers.withLock { $0[index] = RandomUUID.next() }
             send(.first, index)

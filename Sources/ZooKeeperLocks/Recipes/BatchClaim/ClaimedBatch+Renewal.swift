@@ -4,7 +4,8 @@ import _ZooKeeperMutex
 
 /// Renews the batch's lease and handles its loss.
 extension ClaimedBatch {
-    /// Starts the session's heartbeats and subscribes to its events.
+    /// Starts the session's heartbeats and subscribes to its events. The heartbeats check each item's marker, the
+    /// ephemeral znode whose name is unique to our claim.
     ///
     /// Call this only after the lease is confirmed. Otherwise, the expiry of an earlier lease could be mistaken for the
     /// expiry of this one.
@@ -20,7 +21,8 @@ extension ClaimedBatch {
         for index in claimed.indices {
             let monitoredNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
                 switch end {
-                // The deadline's thread must never retain the batch, because its deinitializer can block.
+                // This event only stops the owner, and a later one reports the loss. It can arrive on the thread that
+                // enforces all lease deadlines, which must never retain the batch, because its deinitializer can block.
                 case .mustStop(let sessionEnd): cancellations.deliver { stop(LossReason(sessionEnd: sessionEnd)) }
                 case .leaseEnded: self?.endEarly(.leaseExpired)
                 case .nodeDeleted: self?.loseItem(index)
@@ -50,10 +52,12 @@ extension ClaimedBatch {
         guard let first = claimed.first else { return nil }
         while !session.leaseValidity.isValid(at: .now) {
             if case .ended(let code) = session.connectionStatus { return RequestFailure(code) }
+            // The client releases the batch of a task that seems to hang, so show that this one waits for the servers.
             postponeCollection()
+            // After a gap in the responses, a new connection can provide a lease sooner than quorum writes can.
             session.reconnectIfLeaseIsStuck()
             let limit = RequestDeadline.keepingPlace(after: session.timeout).limited(by: deadline)
-            // The check is a quorum write, whose response can extend the lease.
+            // Checking one of the batch's znodes is a quorum write, whose response can extend the lease.
             let result = await session.perform(.commit([.check(first.paths.marker, version: nil)]), deadline: limit)
             if case .failure(let failure) = result, !failure.code.isTransient || .now >= deadline { return failure }
             if session.leaseValidity.isValid(at: .now) { break }
@@ -79,7 +83,8 @@ extension ClaimedBatch {
         return withHoldState { $0.loss } ?? .leaseExpired
     }
 
-    /// Reports that the marker of a held item was deleted. The loss of the last held item is also that of the batch.
+    /// Reports the loss of a held item whose marker, the znode that heartbeats check, was deleted. The loss of the last
+    /// held item is also that of the batch, unless its hold has already ended.
     private func loseItem(_ index: Int) {
         let event = ClaimEvent.itemLost(items[index].id)
         let loss = core.withLock { core -> (streams: [HoldState<ClaimEvent>.Stream], endsBatch: Bool)? in

@@ -232,7 +232,8 @@ public final class ClaimedBatch: Sendable {
         TimerThread.shared.cancel(timer)
     }
 
-    /// Starts the removals, and returns a promise for their end unless there are none.
+    /// Starts the removals, which `startRelease` has counted as one release in flight. Returns a promise for their end
+    /// unless there are none.
     @discardableResult private func remove(_ removals: [ClaimRemoval]) -> Promise<Void>? {
         guard !removals.isEmpty else { return nil }
         let done = Promise<Void>()
@@ -241,6 +242,7 @@ public final class ClaimedBatch: Sendable {
                 core.releasesInFlight -= 1
                 return !core.holdsAnyItem
             }
+            // An earlier `stopRenewal` has kept the session's observer, so that a shutdown waits for this release.
             if holdsNothing { stopRenewal() }
             done.resolve(())
         }
@@ -258,7 +260,8 @@ public final class ClaimedBatch: Sendable {
             var monitoredNodes: [Session.MonitoredNodeID] = []
             for index in indices where core.itemStates[index] != .released {
                 let state = core.itemStates[index]
-                let isLost = isClosing ? state != .lost(.clientClosed) : (state != .held || loss != nil)
+                let isStillOwned = isClosing ? state == .lost(.clientClosed) : (state == .held && loss == nil)
+                let isLost = !isStillOwned
                 core.end(index, as: .released)
                 if let monitoredNode = core.heartbeatNodes.removeValue(forKey: index) {
                     monitoredNodes.append(monitoredNode)

@@ -47,6 +47,10 @@ struct ItemClaim: Sendable {
 
     private static let maximumParentCreations = 10
 
+    /// Returns the step that follows the response to the current `operation`.
+    ///
+    /// A claim writes its owner to the item's record, whose version counts the attempts. It also creates a marker, an
+    /// ephemeral child of the record, with a name that is unique to that claim.
     mutating func handle(_ response: Response) -> Step {
         if case .failed(let failure) = response { return failed(failure) }
         switch (operation, response) {
@@ -91,6 +95,8 @@ struct ItemClaim: Sendable {
         }
     }
 
+    /// Returns the step after a failure of the transaction that claims the item. That transaction creates the ephemeral
+    /// claim, and then creates or updates the persistent record of the item's attempts.
     private mutating func claimFailed(_ failure: RequestFailure) -> Step {
         switch (failure.code, failure.failedOperation) {
         case (.nodeExists, ClaimPaths.ClaimIndex.claim): return .taken
@@ -106,7 +112,8 @@ struct ItemClaim: Sendable {
         default: break
         }
         if failure.outcomeIsUnknown {
-            // The claim may have been executed, so check for our marker instead of repeating it.
+            // The claim may have been executed, so do not repeat it. Check for its marker, a znode with a unique name
+            // that the same transaction creates.
             outcomeIsUnknown = true
             operation = .check
         }

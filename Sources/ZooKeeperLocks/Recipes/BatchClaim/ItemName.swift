@@ -47,6 +47,8 @@ struct ItemName: Sendable {
         return "the name is \(name.utf8.count) bytes, which exceeds the limit of \(limit) bytes"
     }
 
+    /// Returns why `item` cannot be used unchanged as the name of its znodes, or `nil` if it can.
+    ///
     /// All workers must agree on which items are escaped, so these conditions can never change.
     private static func reasonToEscape(_ item: String) -> String? {
         guard !item.isEmpty else { return "the name is empty" }
