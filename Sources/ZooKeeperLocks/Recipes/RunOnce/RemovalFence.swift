@@ -16,7 +16,10 @@ struct RemovalFence: Sendable {
     private let parent: NodePath
     private let version: Int32
 
-    /// Runs `body` with a fence. Returns `nil` if the quota is full and another removal is already making room.
+    /// Runs `body` with a fence, which keeps two removals from deleting results at the same time. The fence is a lock,
+    /// or the parent's version if a full quota prevents the creation of the lock's znodes.
+    ///
+    /// - Returns: `nil` if the quota is full, and the parent is missing or another removal may be running.
     static func with(under parent: NodePath, on client: ZooKeeperClient, _ body: (RemovalFence) async throws -> Int)
         async throws -> Int?
     {
@@ -43,12 +46,14 @@ struct RemovalFence: Sendable {
 
     /// Creates the fence of a removal that holds the lock, and tries to stop any removal that began without it.
     ///
-    /// Raising the parent's version makes the deletes of such a removal fail. This is done only if the client may write
-    /// the parent and finds no data there, so that it never disturbs an application.
+    /// Such a removal, which found the quota full, checks the parent's version with its deletes, so raising that
+    /// version makes them fail. This is done only if the client may write the parent and finds no data there, so that
+    /// it never disturbs an application.
     private init(holding lease: Lease, under parent: NodePath) async throws(ZooKeeperError) {
         self.lease = lease
         self.parent = parent
         version = Self.unusedVersion
+        // The servers' clock has dated the results, so the removal takes its start time from that clock too.
         time = try await lease.client.get(lease.node).stat.ctime
         // A version of 0 shows that no removal has begun without the lock.
         guard let stat = try await lease.client.exists(parent), stat.version != 0, stat.dataLength == 0 else { return }
@@ -60,7 +65,7 @@ struct RemovalFence: Sendable {
         }
     }
 
-    /// Creates a fence in a full quota, which has no room for the lock's znodes.
+    /// Creates a fence that excludes other removals without the lock, whose znodes do not fit in a full quota.
     ///
     /// It raises the parent's version by writing the same data back, and then checks that the lock is free. Its deletes
     /// fail once another removal has raised that version again.

@@ -67,6 +67,8 @@ struct ResultRemoval: Sendable {
         self.parent = parent
     }
 
+    /// Removes the results that are at least `age` old, and returns how many it has removed. The fence keeps other
+    /// removals from deleting at the same time.
     func run(age: Duration) async throws -> Int {
         guard age >= .zero else {
             throw LockError.session(
@@ -75,9 +77,12 @@ struct ResultRemoval: Sendable {
                     detail: "the age must not be negative, but is \(age)"))
         }
         let removedCount = try await RemovalFence.with(under: parent, on: client) { fence in
-            let cutoff = fence.time - Int64(min(age / .milliseconds(1), Self.maximumAgeInMilliseconds).rounded(.up))
+            let serverTimeAtStart = fence.time
+            let ageInMilliseconds = Int64(min(age / .milliseconds(1), Self.maximumAgeInMilliseconds).rounded(.up))
+            let cutoff = serverTimeAtStart - ageInMilliseconds
             var names = try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
                 () async throws(ZooKeeperError) in
+                // An anchor is an empty znode that only keeps an ACL in use; see `ACLAnchors`.
                 try await client.children(parent).filter { !ChildName.isAnchor($0) }[...]
             }
             var count = 0
@@ -101,8 +106,10 @@ struct ResultRemoval: Sendable {
         let paths = names.map { parent.appending(unchecked: $0) }
         var old = try await inspect(paths, fence) { path async throws(ZooKeeperError) -> Candidate? in
             var stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
-            // A call that never joined its queue leaves no result, but can leave an unused lock or an empty path.
+            // A call that never joined its queue leaves no result, but can leave an unused lock, whose age then counts
+            // instead.
             if stat == nil { stat = try await unusedLock(under: path) }
+            // It can also leave an empty path, which only the servers can tell from an application's znode.
             if stat == nil { try await leaveToServersIfUnused(path, createdBy: cutoff) }
             guard let stat, stat.mtime <= cutoff else { return nil }
             return Candidate(path: path, size: Int(stat.dataLength) + Self.copiesOfPath * path.string.utf8.count)
@@ -170,7 +177,8 @@ struct ResultRemoval: Sendable {
         return deletion
     }
 
-    /// Removes several results in one transaction, leaving out those that make it fail.
+    /// Removes several results in one transaction, leaving out those that make it fail, and returns how many it has
+    /// removed. The fence adds a check that fails if another removal may have begun.
     private func commit(_ deletions: [Deletion], _ fence: RemovalFence) async throws -> Int {
         var deletions = deletions
         while !deletions.isEmpty {
@@ -192,7 +200,8 @@ struct ResultRemoval: Sendable {
                     repeatElement($0, count: deletions[$0].operations.count)
                 }
                 guard deletionIndexByOperation.indices.contains(failed) else {
-                    // The fence's check follows the deletes. Its failure means that another removal may have begun.
+                    // The fence's check, which follows the deletes, has failed. Either this removal has lost its lock,
+                    // or it had none and must leave the rest to the other one.
                     if let lease = fence.lease { throw lease.recordDeletedNode() }
                     takeover.resolve(())
                     return 0
@@ -215,7 +224,8 @@ struct ResultRemoval: Sendable {
         return 0
     }
 
-    /// Reads the paths concurrently, and leaves out those that the client may not read.
+    /// Reads the paths concurrently, and leaves out those that the client may not read. It records the first such
+    /// denial, which `run` throws after it has removed the other results.
     private func inspect<Value: Sendable>(
         _ paths: [NodePath], _ fence: RemovalFence,
         _ request: @escaping @Sendable (NodePath) async throws(ZooKeeperError) -> Value?

@@ -12,12 +12,13 @@ extension RunOnce {
     /// The maximum length of a shared error description, in UTF-8 bytes.
     private static let maximumDescriptionLength = 4096
 
-    /// Runs the lease's body. Returns `nil` if the caller must wait again, because the lock was lost before the
-    /// computation began, or released because the task did not collect it in time.
+    /// Reads or computes the result as the lease's body. Returns `nil` if the caller must wait again, because the lock
+    /// was lost before the computation began, or the client released it because the task seemed to hang.
     func run(
         _ compute: (Lease) async throws -> [UInt8], _ call: Call, _ plan: CallPlan, holding lease: Lease,
         isolation: isolated (any Actor)?
     ) async throws -> [UInt8]? {
+        // The shield keeps the caller's cancellation from a computation that has begun, whose result others need.
         let shield =
             client.behavior.shieldsComputations && !options.cancelsWithCaller ? CancellationShield(for: lease) : nil
         var hasBegun: Bool = false
@@ -26,6 +27,8 @@ extension RunOnce {
             try await lease.run(
                 { lease in
                     result = try await readOrCompute(call, plan, lease) {
+                        // This throws `ReturnedGrant` if the client has already released the lock of a task that seemed
+                        // to hang.
                         try lease.beginWork()
                         try lease.checkHeld()
                         // This call records the body's new stage.
@@ -54,6 +57,7 @@ extension RunOnce {
     ) async throws -> [UInt8] {
         if let bytes = call.localResult { return bytes }
         let evaluator = call.evaluator
+        // A call that does not wait for other processes still needs some time for the responses of the servers.
         var deadline = plan.waits ? plan.deadline : .now + client.behavior.responseLimit
         // A grant may arrive just before the deadline, so each step gets at least a second.
         var step: CallPlan { CallPlan(within: deadline.map { max($0 - .now, .seconds(1)) }) }
@@ -72,7 +76,7 @@ extension RunOnce {
                 }
                 guard let started else {
                     // Frequent invalidations can win every time, and the body must not start without its fingerprint.
-                    if deadline.map({ $0 <= .now }) == true { throw startTimeout }
+                    if let deadline, deadline <= .now { throw startTimeout }
                     continue
                 }
                 snapshot = started
@@ -98,11 +102,13 @@ extension RunOnce {
             }
             // An interrupted computation may have returned an incomplete result.
             let wasInterrupted = Task.isCancelled || !lease.isHeld
-            if wasInterrupted,
-                options.cancelsWithCaller || !client.behavior.acceptsCancelledResult(at: path)
-            {
-                try lease.checkHeld()
-                throw LockError.cancelled(path)
+            if wasInterrupted {
+                // The behaviour version `.v3` accepts such a result with a warning, unless the options rule that out.
+                let mustDiscardResult = options.cancelsWithCaller || !client.behavior.acceptsCancelledResult(at: path)
+                if mustDiscardResult {
+                    try lease.checkHeld()
+                    throw LockError.cancelled(path)
+                }
             }
             let isUsable = try await store(bytes, replacing: snapshot, lease)
             // An invalidation can overwrite the stored copy before this client's other calls have read it.

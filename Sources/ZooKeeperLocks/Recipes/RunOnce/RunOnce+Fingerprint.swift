@@ -30,9 +30,11 @@ extension RunOnce {
         return .session(.timeout(causedBy: .requestTimedOut, operation: "run once", path: path, detail: detail))
     }
 
-    /// Stores the fingerprint before a body starts. Returns the new snapshot, or `nil` if the caller must read again.
+    /// Stores the request's fingerprint before a body starts, so that a different request is rejected even if that body
+    /// fails. Returns the new snapshot, or `nil` if the caller must read again.
     ///
-    /// - Parameter usesPlaceholder: Whether to create and delete the result's znode first; see ``ReplayProtection``.
+    /// - Parameter usesPlaceholder: Whether to create and delete the result's znode first, which keeps the new znode
+    ///   visible on servers that replay their log incorrectly; see ``ReplayProtection``.
     func recordStart(replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool)
         async throws(ZooKeeperError) -> RunOnceSnapshot?
     {

@@ -19,7 +19,7 @@ extension RunOnce {
     ///   another application's data, or one of the errors common to all requests. If `outcomeIsUnknown` is set, the
     ///   call may have taken effect. A second call is a separate invalidation, which also discards any newer result.
     public func invalidate() async throws(ZooKeeperError) {
-        // A stale baseline would make earlier writes look as if they had followed this call.
+        // If the first read below were stale, earlier writes would look as if they had followed this call.
         let syncPlan = CallPlan(within: client.configuration.requestTimeout)
         try await syncPlan.repeating(until: syncPlan.deadline?.instant) { () async throws(ZooKeeperError) in
             try await client.sync(result)
@@ -28,7 +28,7 @@ extension RunOnce {
         let run = RandomUUID.next()
         let record = RunOnceRecord(.invalidated, run: run, owner: .current(label: options.label)).data
         let plan = CallPlan(within: client.configuration.requestTimeout)
-        var baseline: RunOnceSnapshot?
+        var firstRead: RunOnceSnapshot?
         var mayHaveWritten = false
 
         func attempt() async throws(ZooKeeperError) {
@@ -38,8 +38,8 @@ extension RunOnce {
             // Writes since the first read, which can include an earlier attempt of this call, have removed the old
             // result and overtaken any computation that was in progress. Another invalidation would only discard newer
             // work.
-            if let baseline, snapshot.isIndependent(of: baseline) { return }
-            baseline = baseline ?? snapshot
+            if let firstRead, snapshot.isIndependent(of: firstRead) { return }
+            firstRead = firstRead ?? snapshot
             do throws(ZooKeeperError) {
                 try await replace(snapshot, with: record)
             } catch {

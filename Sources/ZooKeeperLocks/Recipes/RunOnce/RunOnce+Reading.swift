@@ -4,8 +4,11 @@ import ZooKeeper
 extension RunOnce {
     // MARK: Reading the result
 
-    /// Makes a call's first check.
+    /// Reads the result for the first time in a call, before it requests the lock.
+    ///
+    /// - Returns: The evaluator that compares the call's later reads with this one, and its decision for this read.
     func checkResult(_ plan: CallPlan) async throws -> (RunOnceEvaluator, RunOnceEvaluator.Decision) {
+        // The call has nothing to clean up yet, so a shutdown need not wait long for reads that are parked.
         try await CallPlan.endingAtShutdown(of: client, on: path, mode: .whenSilentOrBehindBacklog) {
             () async throws(LockError) in
             let snapshot = try await plan.retry(with: client, on: path, lock: lock.path, readResultForWriting)
@@ -48,6 +51,8 @@ extension RunOnce {
     // MARK: Expiry
 
     /// Returns whether `duration` has passed since `write`. Reads the server time only if necessary.
+    ///
+    /// That reading is a transaction that creates, writes and deletes a child of the result's znode, for its timestamp.
     private func hasPassed(_ duration: Duration, since write: ServerClock.WriteTimestamp) async throws(ZooKeeperError)
         -> Bool
     {
@@ -63,6 +68,7 @@ extension RunOnce {
             switch error.code {
             // The result was deleted.
             case .noNode: return true
+            // The ACL, an existing znode with the child's name or a quota prevents that transaction.
             case .notAuthorized, .nodeExists, .quotaExceeded: clock.recordReadDenied(below: result)
             default: throw error
             }

@@ -40,7 +40,9 @@ extension RunOnce {
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
         let record = makeRecord(kind, run: run)
-        var losses = 0
+        var connectionLosses = 0
+        // The transaction first creates and deletes a new znode as a placeholder, which keeps it visible after a faulty
+        // log replay; see `ReplayProtection`.
         var usesPlaceholder = !snapshot.exists
         while true {
             let begin = ContinuousClock.now
@@ -72,9 +74,9 @@ extension RunOnce {
                     // A large record may itself make the server close the connection. Count only requests that were
                     // sent, because an unsent request cannot have caused the loss.
                     if error.code == .connectionLost, error.outcomeIsUnknown, record.count > safeRecordLength {
-                        losses += 1
+                        connectionLosses += 1
                     }
-                    guard error.isRetriable, losses < Self.maximumConnectionLosses else {
+                    guard error.isRetriable, connectionLosses < Self.maximumConnectionLosses else {
                         throw error.code == .cancelled ? .cancelled(path) : .session(error)
                     }
                     await error.pauseIfBusy()

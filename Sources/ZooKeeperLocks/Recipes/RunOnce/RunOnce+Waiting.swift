@@ -13,6 +13,8 @@ extension RunOnce {
         case result(RunOnceEvaluator.Decision?)
     }
 
+    /// Requests the lock, and returns when it is granted or another call's outcome ends the wait. It watches the result
+    /// only after `contention` has resolved, which means that one of this client's calls for the path has had to wait.
     func waitForResultOrLock(
         _ call: Call, _ plan: CallPlan, file: String, line: Int
     ) async throws(LockError) -> WaitOutcome {
@@ -46,8 +48,8 @@ extension RunOnce {
                 switch event {
                 case .result(let decision?) where firstOutcome == nil: firstOutcome = .success(.resolved(decision))
                 case .lock(let lease) where firstOutcome == nil: firstOutcome = lease.map { .lockAcquired($0) }
-                // The lock was granted, but the result arrived first. The client may already have released the
-                // uncollected grant.
+                // The lock was granted, but the result arrived first. If this task seemed to hang, the client has
+                // already released the lock, and `collect` returns `false`.
                 case .lock(.success(let lease)):
                     let needsRelease = lease.collect()
                     if needsRelease { await lease.release() }
@@ -64,18 +66,19 @@ extension RunOnce {
     /// Waits for a new result or a shared failure. Returns `nil` if the task is cancelled.
     private func waitForResult(_ call: Call) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision? {
         var cursor = ChangeCursor()
-        var cursorState = Watch?.none
-        return try await cursor.next(&cursorState) { previousWatch async throws(ZooKeeperError) in
+        // The cursor repeats the closure after each watch event, until the closure returns a decision.
+        var latestWatch: Watch?
+        return try await cursor.next(&latestWatch) { latestWatch async throws(ZooKeeperError) in
             // After a change, first read without a watch. A change usually ends the wait, and the server would keep
             // another watch until the result is removed.
-            if let firedWatch = previousWatch, let decision = call.decision(for: try await readResult()) {
+            if let firedWatch = latestWatch, let decision = call.decision(for: try await readResult()) {
                 return (decision, firedWatch)
             }
             let (snapshot, watch) = try await calls.resultWatches.perform("watch", on: result, with: client) {
                 () async throws(ZooKeeperError) in
                 try await watchResult()
             }
-            previousWatch = watch
+            latestWatch = watch
             return (call.decision(for: snapshot), watch)
         }
     }

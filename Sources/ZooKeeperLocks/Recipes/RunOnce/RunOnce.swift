@@ -199,6 +199,8 @@ public struct RunOnce: Sendable {
         }
     }
 
+    /// Returns the stored result if it is valid. Otherwise, waits for a result or for the lock, and computes the result
+    /// if it gets the lock first.
     private func value(
         _ plan: CallPlan, isolation: isolated (any Actor)?, file: String, line: Int,
         _ compute: (Lease) async throws -> [UInt8]
@@ -206,7 +208,8 @@ public struct RunOnce: Sendable {
         try plan.validate("run once", on: path)
         var planWithoutPlace = plan
         var plan = plan
-        // The first check counts as waiting too, because the reads of a stampede would delay every other lock.
+        // Take one of the places that the client's `maximumWaitingCalls` allows. The first check counts as waiting too,
+        // because the reads of a stampede would delay every other lock.
         var place = try plan.takePlace(at: lock.path, on: client, metrics: lock.queue.metrics)
         defer { place?.leave() }
         let begin = ContinuousClock.now
@@ -220,12 +223,13 @@ public struct RunOnce: Sendable {
             case .resolved(let decision):
                 if let value = try value(of: decision) { return value }
             case .lockAcquired(let lease):
-                // A holder no longer counts as waiting.
+                // A holder no longer counts as waiting, so any later wait follows `planWithoutPlace` and takes its own
+                // place.
                 place.take()?.leave()
                 if let value = try await run(compute, call, plan, holding: lease, isolation: isolation) { return value }
-                // The lock was lost before the computation began, or released because this task did not collect it in
-                // time, so wait again. That release happens at most once for each call, and a plan without a collector
-                // records that it has happened, here or in the queue.
+                // The lock was lost before the computation began, or the client released it because this task seemed to
+                // hang, so wait again. The client returns at most one grant of each call in that way, here or in the
+                // queue. Clearing the plan's `collector` makes it keep the next one.
                 let hasReturnedGrant = lease.holder.isReturned || lease.contender.ticket.plan.collector == nil
                 if hasReturnedGrant { planWithoutPlace.collector = nil }
                 plan = planWithoutPlace

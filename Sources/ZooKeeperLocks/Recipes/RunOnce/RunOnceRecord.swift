@@ -53,9 +53,15 @@ struct RunOnceRecord: Hashable, Sendable {
         switch header.kind {
         case "value": kind = .value(Array(data[(end + 1)...]))
         case "failure": kind = .failure(header.failure ?? "")
-        case "invalidated" where header.basis == nil && header.fingerprint != nil: kind = .started
+        // Two later kinds are stored as an invalidation with an extra field, which earlier releases ignore.
         case "invalidated":
-            kind = header.basis.map { .superseded(Array(data[(end + 1)...]), basis: $0) } ?? .invalidated
+            if let basis = header.basis {
+                kind = .superseded(Array(data[(end + 1)...]), basis: basis)
+            } else if header.fingerprint != nil {
+                kind = .started
+            } else {
+                kind = .invalidated
+            }
         default: return nil
         }
         run = header.run
