@@ -111,12 +111,16 @@ public struct DistributedSemaphore: Sendable {
             count, inside: nil, CallPlan(timeout, on: client), onPosition: onPosition, file: file, line: line)
     }
 
+    /// Acquires permits in the queue, or through `transition` during a rolling update of their total.
+    ///
+    /// - Parameter scope: The enclosing reentrant scope, if there is one that does not cover this request.
     private func acquire(
         _ count: Int, inside scope: ReentrantScope?, _ plan: CallPlan,
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
         var queue = try queue(for: count)
-        // A wait with a timeout cannot block indefinitely, so it skips the deadlock check.
+        // The queue detects a deadlock from the permits that the task already holds. A wait with a timeout cannot block
+        // indefinitely, so it skips that check.
         if plan.timeout == nil,
             let held = scope?.heldPermits
                 ?? HeldPermits(of: Nesting(of: client).heldByCurrentTask.leases(on: path))

@@ -44,6 +44,7 @@ final class PermitTransition: Sendable {
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
         var plan = plan
+        // The call counts towards the client's `maximumWaitingCalls` during all of its steps.
         let place = try plan.takePlace(for: queue)
         defer { place?.leave() }
         var configuration = queue.configuration
@@ -70,11 +71,11 @@ final class PermitTransition: Sendable {
                     let isReceived = lease.holder.receive(for: plan.collector)
                     if isReceived { return lease }
                 }
-                // The reserve is missing, or the lease was lost, or it was released because this task did not collect
-                // it in time, so start again. That release happens at most once for each call, and a plan without a
-                // collector records that it has happened, here or in the queue.
-                let isCollected = lease.collect()
-                let hasReturnedGrant = !isCollected || lease.contender.ticket.plan.collector == nil
+                // The reserve is missing, or the lease was lost, or the client released it because this task seemed to
+                // hang, so start again. The client returns at most one grant of each call in that way, here or in the
+                // queue. A plan without a `collector` makes it keep the next one.
+                let wasReleasedByClient = !lease.collect()
+                let hasReturnedGrant = wasReleasedByClient || lease.contender.ticket.plan.collector == nil
                 if hasReturnedGrant { plan = plan.afterReturnedGrant }
                 state.withLock { $0.reserve = nil }
                 await lease.release()
@@ -130,9 +131,15 @@ final class PermitTransition: Sendable {
         } catch { throw counted(error, queue, plan) }
     }
 
+    /// Reserves the permits by which the `stored` total exceeds the new one, and remembers that reserve for later
+    /// calls.
+    ///
+    /// - Returns: `nil` if the path's total has changed in the meantime.
     private func reserveExcess(
         _ stored: Int, _ queue: LockQueue, _ plan: CallPlan
     ) async throws(LockError) -> PermitReserve? {
+        // `stored` is only the last known total. Check it first, because `ensure` would write it to a missing path,
+        // which may need the new total instead.
         let found = try await storedPermits(queue, plan)
         guard found == stored else { throw .permitsDisagree(queue.path, expected: permits, found: found) }
         let reserve = try await plan.perform(with: queue.client, on: queue.path) {
@@ -140,6 +147,7 @@ final class PermitTransition: Sendable {
             try await PermitReserve.ensure(
                 stored - permits, of: stored, at: queue.path, acl: queue.configuration.acl, queue.client)
         }
+        // A concurrent call may have found another total, to which this reserve does not apply.
         state.withLock { if $0.stored == stored { $0.reserve = reserve } }
         return reserve
     }
@@ -155,15 +163,17 @@ final class PermitTransition: Sendable {
             let exists = try await plan.perform(
                 with: queue.client, on: queue.path, holding: plan.timeout == nil ? lease : nil
             ) { () async throws(ZooKeeperError) in
+                // The client releases the lease of a task that seems to hang, so show that this one waits for the
+                // servers.
                 lease.holder.postponeCollection()
                 return try await reserve.exists(at: queue.path, queue.client)
             }
             return exists && lease.isHeld
         } catch {
-            // The caller has never received a lease that was lost or released before its collection, so rejoin the
-            // queue instead of throwing.
-            let wasUncollected = !lease.collect()
-            if wasUncollected { return false }
+            // The caller has not received the lease yet, so rejoin the queue instead of throwing if the client has
+            // released it or it was lost.
+            let wasReleasedByClient = !lease.collect()
+            if wasReleasedByClient { return false }
             if case .lost = error { return false }
             await lease.release()
             throw error
