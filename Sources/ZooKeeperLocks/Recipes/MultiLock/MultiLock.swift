@@ -54,6 +54,11 @@ public struct MultiLock: Sendable {
         try self.init(paths, stripes: nil, client: client, options: options, operation: "multi-lock")
     }
 
+    /// Creates a multi-lock, which can also serve a call for several stripes or keys.
+    ///
+    /// - Parameters:
+    ///   - stripes: The path and layout of the striped lock that `paths` belong to, if any.
+    ///   - keyedParent: The path of the keyed lock that `paths` belong to, if any.
     init(
         _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?, client: ZooKeeperClient,
         options: Options, keyedParent: NodePath? = nil, operation: String
@@ -88,6 +93,7 @@ public struct MultiLock: Sendable {
         configuration.keyedParent = keyedParent
         configuration.isWithinRecipe = keyedParent != nil
         let policy = configuration.exclusivePolicy
+        // `LockQueue` validates the first path.
         for path in self.paths.dropFirst() {
             try configuration.validate(
                 for: path, reservedNameLength: LockQueue.reservedNameLength, operation: operation)
