@@ -80,7 +80,8 @@ public struct LeaderElection: Sendable {
         try self.init(path, client: client, options: options, leadsService: false)
     }
 
-    /// - Parameter leadsService: Whether the body is a service, which observes its group's shutdown itself.
+    /// - Parameter leadsService: Whether the leader's work is a `Service`. It observes the graceful shutdown of its
+    ///   `ServiceGroup` itself, so that shutdown does not cancel it.
     init(
         _ path: NodePath, client: ZooKeeperClient, options: Options, leadsService: Bool
     ) throws(ZooKeeperError) {
