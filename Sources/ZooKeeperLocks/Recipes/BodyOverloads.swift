@@ -274,6 +274,8 @@ extension DistributedReadWriteLock.Side {
     ) async throws -> R? {
         try await client.runIfAvailable({ try await body($0) }, .zero, isolation: isolation) {
             plan async throws(LockError) in
+            // With just a zero timeout, a nested reader that a queued writer blocks would get `wouldDeadlock`.
+            // `joinOrTry` reports the lock as unavailable instead.
             try await joinOrTry(plan, file: file, line: line)
         }
     }

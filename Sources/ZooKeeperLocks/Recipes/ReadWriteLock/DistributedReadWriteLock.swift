@@ -162,6 +162,8 @@ public struct DistributedReadWriteLock: Sendable {
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
             try await client.runIfAvailable(body, .zero, isolation: isolation) { plan async throws(LockError) in
+                // With just a zero timeout, a nested reader that a queued writer blocks would get `wouldDeadlock`.
+                // `joinOrTry` reports the lock as unavailable instead.
                 try await joinOrTry(plan, file: file, line: line)
             }
         }
@@ -183,11 +185,15 @@ public struct DistributedReadWriteLock: Sendable {
             }
         }
 
+        /// Joins the lease of an enclosing body if the lock is reentrant and that lease covers this side. Otherwise,
+        /// acquires the lock.
+        ///
+        /// - Parameter onlyIfAvailable: Whether the call is the `withLockIfAvailable` that has no timeout.
         func joinOrAcquire(
             _ plan: CallPlan, onlyIfAvailable: Bool, file: String, line: Int
         ) async throws(LockError) -> LockQueue.BodyLease {
-            // A task that a body has started inherits its reentrant scope. If no holder awaits this task, that scope
-            // can end while the task waits, so the wait is not a deadlock.
+            // A task that a body has started inherits its reentrant scope. Without an `enclosingLease`, no holder
+            // awaits this task, so that scope can end while the task waits, and the wait is not a deadlock.
             let mayOutlastScope =
                 queue.configuration.isReentrant && client.behavior.letsStartedTasksWait && enclosingLease == nil
             return try await queue.joinOrAcquire(plan, mayOutlastScope: mayOutlastScope, file: file, line: line) {
