@@ -195,6 +195,7 @@ extension Lockable {
         line: Int = #line,
         _ body: (Grant) async throws(Failure) -> R
     ) async throws -> R? {
+        // Here, `timeout: nil` means that the call does not wait, whereas in `withLock` it means no limit.
         try await runIfAvailable(timeout: nil, isolation: isolation, file: file, line: line, { try await body($0) })
     }
 

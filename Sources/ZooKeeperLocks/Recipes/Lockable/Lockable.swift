@@ -84,6 +84,7 @@ extension Lockable {
         line: Int = #line,
         _ body: (Grant) async throws -> sending R
     ) async throws -> sending R? {
+        // Here, `timeout: nil` means that the call does not wait, whereas in `withLock` it means no limit.
         try await runIfAvailable(timeout: nil, isolation: isolation, file: file, line: line, body)
     }
 
@@ -109,6 +110,8 @@ extension Lockable {
         _ body: (Grant) async throws -> sending R
     ) async throws -> sending R? {
         if let recipe = self as? any LockRecipe {
+            // This differs from a zero timeout for a nested reader that a queued writer blocks. `joinOrTry` reports the
+            // lock as unavailable, whereas `joinOrAcquire` throws `wouldDeadlock`.
             let onlyTries = timeout == nil
             return try await recipe.client.runIfAvailable(
                 { (lease: Lease) in
