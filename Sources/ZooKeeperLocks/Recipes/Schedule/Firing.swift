@@ -104,7 +104,8 @@ package struct Firing: Hashable, Sendable {
         return Outcome(verdict: verdict, doubts: doubts.compactMap(\.self))
     }
 
-    /// Returns why the firing must not run, or `nil` if the job's state has nothing against it.
+    /// Returns why this start by an external scheduler must not run the job, or `nil` if the job's state has nothing
+    /// against it.
     ///
     /// The job may have been run with another schedule, so any attempt whose time is in this period belongs to it.
     private func verdict(in state: JobState, lock: LockState) -> Verdict? {
@@ -116,13 +117,14 @@ package struct Firing: Hashable, Sendable {
         }
         if lock == .busy(isRunning: true), let latest = state.attempts.last {
             guard times.contains(latest.scheduled) else {
+                // A runner makes its own request when a user has named the period to repeat.
                 let isRepeat = latest.request?.number == JobRequest.runnersOwnNumber
                 return .blocked(by: JobRun(latest, isHeld: true), isRepeat: isRepeat)
             }
             // An attempt that an operator has stopped still holds the lock, but is only ending.
             if latest.stop == nil { return .running }
         }
-        // A requested run starts despite a stop, a pause or an attempt of a later period.
+        // If a user has named the period, the run starts despite a stop, a pause or an attempt of a later period.
         guard requester == nil else { return nil }
         if let record, record.isPeriodStopped, times.contains(record.scheduled) {
             return .stopped(record.stop?.summary)
@@ -133,6 +135,8 @@ package struct Firing: Hashable, Sendable {
         return .overtaken(by: record.scheduled, warning: record.warning(ifAheadOf: own))
     }
 
+    /// Returns a warning if the attempt that causes `verdict` ran another command, which suggests that two different
+    /// jobs use the same path.
     private func otherJob(in state: JobState, causing verdict: Verdict) -> Doubt? {
         let cause: JobRecord? =
             switch verdict {

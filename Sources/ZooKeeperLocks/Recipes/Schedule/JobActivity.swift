@@ -30,12 +30,15 @@ struct JobActivity: Sendable {
         let wasPaused = activeSince == nil
         if let pause = control?.pause {
             activeSince = nil
+            // The job may have been resumed during a slow read, so use the time at which that read began.
             lastSeenPaused = readStart ?? now
             return wasPaused ? nil : .paused(pause)
         }
         guard wasPaused else { return nil }
         activeSince = pauseTimes(in: control, at: now)?.end ?? now
-        return control == nil ? nil : .resumed
+        // Removing the job also ends its pause, but has its own notice.
+        let isRemoved = control == nil
+        return isRemoved ? nil : .resumed
     }
 
     mutating func correctClock(by correction: Int64) {

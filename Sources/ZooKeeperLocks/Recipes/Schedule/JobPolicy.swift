@@ -63,6 +63,7 @@ struct JobPolicy: Sendable {
         report(activity.update(from: job.control, at: job.now))
         checkForInterruption(job)
 
+        // An instance whose clock was found to be far ahead of the ZooKeeper leader's makes no attempts for a while.
         if let clockIsWrongUntil, job.now < clockIsWrongUntil { return .wait(until: clockIsWrongUntil) }
         if let request = job.control?.request {
             let decision = decide(request, at: job.now)
@@ -92,8 +93,12 @@ struct JobPolicy: Sendable {
     {
         let previous = job.record?.scheduled == period.start ? job.record : nil
         let isStarted = previous != nil
-        // Only the lock shows whether the attempt is still running, and `run` acquires it before deciding again.
-        if let previous, previous.outcome == .running, interruptedHolder != previous.holder { return .run(period) }
+        if let previous, previous.outcome == .running {
+            // An attempt without an outcome is either still running or was interrupted. Only the lock shows which, and
+            // `run` acquires it before deciding again.
+            let isKnownToBeInterrupted = interruptedHolder == previous.holder
+            guard isKnownToBeInterrupted else { return .run(period) }
+        }
 
         if let record = job.record, !record.allowsAttempt(for: period.start, maximumAttempts: options.maximumAttempts) {
             // Remember that the period needs no further attempt, in case the record is deleted.
@@ -104,7 +109,7 @@ struct JobPolicy: Sendable {
             return .wait(until: period.end)
         }
         guard finishedPeriod != period.start else { return .wait(until: period.end) }
-        // An instance is active whenever the job is not paused.
+        // An instance is active from its start or the job's resumption, for as long as the job is not paused.
         guard let activeSince = activity.activeSince else { return skip(period, .paused, isStarted: isStarted) }
 
         let due = dueTime(of: period, announced: job.control?.timetable)
@@ -120,7 +125,8 @@ struct JobPolicy: Sendable {
         }
         if isLate { return skip(period, .late, isStarted: isStarted) }
 
-        // Only a failure delays the next attempt. After a crash, the session timeout has already provided a delay.
+        // Only a failure delays the next attempt, and a cancellation because an instance was stopping does not count as
+        // one. After a crash, the session timeout has already provided a delay.
         guard let previous, previous.outcome == .failed, previous.isCancelled != true else { return .run(period) }
         let time = retryTime(after: previous, in: period, activeSince: activeSince, at: job.now)
         return job.now < time ? .wait(until: min(time, period.end ?? .max)) : .run(period)

@@ -64,8 +64,10 @@ struct JobRunner {
                     "the outcome of a scheduled job has not been recorded yet; if the session ends first, the period may run again"
                 )
             } catch  where job.client.isOrderlyStop(error) {
+                // The error only reports the cancellation or shutdown that is stopping this instance.
                 return
             } catch  where job.client.behavior.waitsForChroot(after: error) {
+                // The client's chroot is missing, but an operator may still create it.
                 await job.client.sleepWithoutChroot(error)
             }
         }
@@ -84,6 +86,8 @@ struct JobRunner {
         case .run:
             let lock = job.lock
             let origin = origin
+            // The client releases a lock whose task hangs before its work begins. With `preparesWork`, that still
+            // applies during the reads that precede the attempt.
             try await lock.client.run(
                 { try await attemptIfDue(holding: $0, body) }, .unlimited, isolation: isolation,
                 acquire: {
@@ -94,6 +98,7 @@ struct JobRunner {
             let isRejected = try await change(control) { $0.reject(request, reason: reason) }
             if isRejected { reporter.log(.warning, "a requested run was rejected: \(reason)") }
         case .wait(let time):
+            // The timetable in the control znode shows other processes the schedule and its next period.
             if timetables.needsPublishing(timetable, over: control.value, at: now) {
                 // After a conflict, the watch ends the sleep immediately.
                 let isPublished = try await change(control) { $0.timetable = timetable }
@@ -110,7 +115,8 @@ struct JobRunner {
             }
             await sleep(until: wakeUp, orChangeOf: watch)
         case .checkLock(let period):
-            // Another instance may still run the period while the lock is busy. A failed listing counts as a free lock.
+            // The period became due before this instance could run it, but another instance may still do so while the
+            // lock is busy. A failed listing counts as a free lock.
             let queue = try? await perform { [job] () async throws(ZooKeeperError) in
                 try await job.client.childrenAndWatch(job.path)
             }
@@ -125,6 +131,9 @@ struct JobRunner {
     }
 
     /// Retries `request` until the servers respond or the instance must stop.
+    ///
+    /// A graceful shutdown ends the call immediately. That applies even if the job runs in the body of another lock,
+    /// whose requests are normally exempt.
     private func perform<R: Sendable>(_ request: @escaping @Sendable () async throws(ZooKeeperError) -> R) async throws
         -> R
     {
@@ -249,14 +258,20 @@ struct JobRunner {
             try await body(Date(milliseconds: period.start), lease)
             // A body may return early because the loss has cancelled it. It may also have released the lease itself.
             try lease.checkHeld()
-            // Any cancellation other than an operator's stop fails the attempt, if the behaviour version says so.
+            // A cancelled body may have left work undone, which fails the attempt from the behaviour version v4 on. If
+            // an operator's stop has cancelled it, `firstEvent` is already set, and that case is handled below.
             if Task.isCancelled, firstEvent.current == nil, !job.client.behavior.acceptsCancelledWork(at: job.path) {
                 throw CancellationError()
             }
         } catch {
             let loss = lease.currentLoss()
             failure = "\(loss.map { LockError.lost(job.path, $0, token: lease.fencingToken) } ?? error)"
-            isCancelled = loss.map { $0 == .clientClosed } ?? isStopping
+            if let loss {
+                isCancelled = loss == .clientClosed
+            } else {
+                // This includes an operator's stop, which cancels the current task.
+                isCancelled = isStopping
+            }
         }
         firstEvent.resolve(.bodyEnded)
         stopObserver.cancel()

@@ -33,7 +33,8 @@ package struct LocalClock: Sendable {
             earliest = instants(showing: match).filter { $0 > time }.reduce(earliest, min)
             let laterMatchesOccurLater = match - largestOffset >= earliest
             if laterMatchesOccurLater { break }
-            // The offsets around `time` do not apply to a distant match, so take the first such match that occurs.
+            // The offsets were read at `margin` before and after `time`. They do not apply to a distant match, so take
+            // the first such match that occurs.
             let isDistant = match - time > 2 * Self.margin
             if isDistant, earliest < .max { break }
             local = match
@@ -50,7 +51,8 @@ package struct LocalClock: Sendable {
     /// Returns the first instant at which the clock shows `local`, or at which it skips that time.
     func firstInstant(showing local: Int64) -> Int64 {
         if let instant = instants(showing: local).min() { return instant }
-        // The clock skips this time, so bisect for the second at which it jumps past it.
+        // The clock skips this time, so bisect for the second at which it jumps past it. The margin exceeds any offset
+        // from UTC, so the jump lies between these bounds.
         var before = (local - Self.margin) / 1000
         var after = (local + Self.margin) / 1000
         while after - before > 1 {

@@ -19,8 +19,10 @@ struct SkippedPeriods: Sendable {
     /// Returns the notices for the periods that have ended without an attempt.
     mutating func accountForEndedPeriods(_ job: JobPolicy.Situation, pause: JobControlRecord.PauseTimes?) -> [JobNotice]
     {
+        // This is the current time, or just before the scheduled time of a period that is still waiting for its jitter.
         let reached = job.position.reached
-        // Earlier instances have accounted for the periods before the one that they last published.
+        // Instances publish their next period in the control znode's timetable, and have then accounted for all earlier
+        // ones. If there is no next period, they have accounted for all.
         let published = job.control?.timetable.map { ($0.next ?? .max) - 1 }
         // A new instance continues from there, or else from the latest attempt. A new job has nothing to account for.
         let initial = published ?? job.record?.scheduled ?? reached
@@ -85,16 +87,18 @@ struct SkippedPeriods: Sendable {
         return miss.time <= now
     }
 
-    /// Records from when the period counts as missed, which it does not while another instance may still run it.
+    /// Records from when the period counts as missed. It became due before this instance could run it, but another
+    /// instance may still do so while the job's lock is busy.
     ///
     /// - Returns: When to decide again, unless the lock or the control znode changes first.
     mutating func recordLock(isBusy: Bool, in period: JobPeriod, at now: Int64) -> Int64 {
+        let notWhileBusy = Int64.max
         let missTime: Int64
         if isBusy {
-            missTime = .max
+            missTime = notWhileBusy
         } else if let miss, miss.period == period.start {
             // Between two runs, an instance releases the lock and acquires it again. A lock that was busy must
-            // therefore stay free for a moment.
+            // therefore stay free for a moment. If an earlier check has already found it free, that check's time stays.
             missTime = min(miss.time, now + Milliseconds.second)
         } else {
             missTime = now

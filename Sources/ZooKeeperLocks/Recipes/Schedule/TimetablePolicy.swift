@@ -25,25 +25,30 @@ struct TimetablePolicy: Sendable {
 
     /// Returns ``JobTimetable/since``, which is when this schedule replaced one that had missed nothing, or `nil` if it
     /// is not known to have done so. Periods that are scheduled earlier do not count as missed.
+    ///
+    /// - Parameter stored: The timetable in the control znode, which announces the next period of the schedule that was
+    ///   last published. It is ignored if it comes from an external scheduler, such as cron.
     private func startOfSchedule(at position: JobTimeline.Position, replacing stored: JobTimetable?, record: JobRecord?)
         -> Int64?
     {
         let now = position.now
+        // This is `now`, or just before the scheduled time of a period that is still waiting for its jitter.
+        let reached = position.reached
         if let stored, !stored.isExternal {
             if matches(stored) {
                 // The schedule is unchanged, so keep its start. An added jitter can announce a period from before that,
                 // which then belongs to the schedule too.
                 let beforeAnnounced = (stored.next ?? .max) - 1
-                if let since = stored.since { return min(since, position.reached, beforeAnnounced) }
+                if let since = stored.since { return min(since, reached, beforeAnnounced) }
             } else if let due = stored.due, now < due {
                 // The previous schedule has missed nothing, because its next period is not due yet. The new one starts
                 // now, and includes a period that is still waiting for its jitter.
                 guard let current = position.current, stored.announces(periodUpTo: current.start) else {
-                    return position.reached
+                    return reached
                 }
                 // If the previous schedule was waiting for a period's jitter, the current period replaces that one, so
                 // include it too.
-                return min(max(current.start, stored.since ?? current.start), position.reached)
+                return min(max(current.start, stored.since ?? current.start), reached)
             }
         }
         // A scheduled attempt at a time that is not in this schedule also shows a change. Version 0.3.0 publishes no
@@ -52,10 +57,11 @@ struct TimetablePolicy: Sendable {
             let length = position.current?.length
         else { return nil }
         let hasMissedNothing = .milliseconds(now - record.scheduled) < length
-        return hasMissedNothing ? position.reached : nil
+        return hasMissedNothing ? reached : nil
     }
 
-    /// Returns whether to write `timetable`. Instances that disagree overwrite each other only once in each period.
+    /// Returns whether to write `timetable` to the control znode, where it shows other processes this instance's
+    /// schedule and next period. Instances that disagree overwrite each other only once in each period.
     ///
     /// Publish it only when the current period has been attempted or skipped. An instance that starts later relies on
     /// that when it reports missed periods.
@@ -73,8 +79,11 @@ struct TimetablePolicy: Sendable {
         }
         // An instance publishes its timetable when it starts.
         guard let published else { return true }
+        // If the stored timetable gives the next period less jitter than this instance does, correct that at the
+        // period's scheduled time.
         if let time = timeToAddDelay(of: timetable, to: stored) { return now >= time }
-        // Another schedule has taken over the waiting period, so this instance is probably being replaced.
+        // The period that this instance published is waiting for its jitter, and an application with another schedule
+        // has taken it over. This instance is probably being replaced.
         if published.isWaitingForDelay(at: now), let stored, !stored.isExternal, !matches(stored) { return false }
         let isNewPeriod = published.next != timetable.next
         return isNewPeriod

@@ -51,13 +51,19 @@ struct CronField: Sendable {
         return CronError(message: "the \(name) field of the cron expression has \(found); \(advice)")
     }
 
+    /// Returns the range of an item without its step, which is a wildcard, a single value or a range such as `10-20`.
     private func bounds(_ text: Substring, hasStep: Bool) throws(CronError) -> ClosedRange<Int> {
         if Self.isWildcard(text) { return range }
         let ends = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
         let first = try value(ends[0], in: text)
-        guard ends.count == 2 else { return first...(hasStep ? max(first, range.upperBound) : first) }
+        guard ends.count == 2 else {
+            // A single value with a step, such as `5/15`, continues to the end of the field. Sunday as 7 is beyond
+            // that.
+            return first...(hasStep ? max(first, range.upperBound) : first)
+        }
         let last = try value(ends[1], in: text)
         if first <= last { return first...last }
+        // Sunday is both 0 and 7, so a range such as `fri-sun` is ascending too.
         guard last == 0, let aliasOfZero else {
             throw error(text, "a range must be ascending, so use a list of two ranges")
         }

@@ -14,7 +14,9 @@ extension JobLedger {
         firing.outcome(in: try await store.readState(), lock: .unopposed)
     }
 
-    /// Returns the outcome of a firing that could not acquire the lock. Cancellation ends the wait.
+    /// Returns the outcome of a start by an external scheduler, such as cron, that could not acquire the job's lock.
+    ///
+    /// It waits until the job's state shows why the lock is busy. Cancellation ends the wait.
     ///
     /// - Parameter limit: How long the holder has to record an attempt, and the servers have to respond.
     /// - Returns: The outcome at the time of the conflict, and the one after that wait.
@@ -53,7 +55,7 @@ extension JobLedger {
         return (first.current ?? last, last)
     }
 
-    /// Records the start of an attempt if the verdict is `run`.
+    /// Decides on a start by an external scheduler, such as cron, and records an attempt if the verdict is `run`.
     ///
     /// - Throws: ``LockError`` or ``ClockError``.
     package func begin(_ firing: Firing, holding lease: Lease) async throws -> (
@@ -70,12 +72,14 @@ extension JobLedger {
             // moves back.
             let recorded = state.record.value?.scheduled ?? .min
             let start = period.times.contains(recorded) ? recorded : period.times.lowerBound
+            // If a user has named the period, the run counts as requested, although no request was ever pending.
             let request = firing.requester.map { user in
                 let owner = Owner.current(label: user.isEmpty ? nil : user.prefix(scalars: 256))
                 return JobRequest(number: JobRequest.runnersOwnNumber, owner: owner, scheduled: start, isDetached: true)
             }
-            // Do not replace the timetable if an application is still running the job, or if this run repeats an
-            // earlier period than the one that the timetable follows.
+            // The timetable shows other processes the schedule and its next period. Do not replace it if an application
+            // is still running the job, or if this run repeats an earlier period than the one that the timetable
+            // follows.
             let keepsStoredTimetable = state.control.value?.timetable.map { stored in
                 let hasRunningApplication = !stored.isExternal && (stored.due ?? 0) > now
                 let repeatsEarlierPeriod = request != nil && (stored.next ?? 0) > end

@@ -56,6 +56,7 @@ package struct JobLedger: Sendable {
         at now: Int64, checksClock: Bool, holding lease: Lease
     ) async throws -> Attempt? {
         var old = state
+        // The transaction checks the versions of all three znodes, so they must exist.
         try await lease.perform(on: path) { () async throws(ZooKeeperError) in
             try await createIfMissing(&old.record)
             try await createIfMissing(&old.history)
@@ -82,6 +83,7 @@ package struct JobLedger: Sendable {
         store.add(&new.history, replacing: old.history, to: &transaction)
         store.add(&new.record, replacing: old.record, to: &transaction)
         store.add(&new.control, replacing: old.control, to: &transaction)
+        // The client releases a lock whose task hangs before its work begins. This throws if that has happened.
         try lease.beginWork()
         let isWritten = try await lease.perform(on: path) { () async throws(ZooKeeperError) in
             try await commit(transaction, writing: new.history, holding: lease)

@@ -99,7 +99,8 @@ struct JobRecord: JobData {
         record.outcome = failure == nil ? .succeeded : .failed
         // A stopped attempt keeps the stop as the description of its failure.
         if stop != nil, failure != nil { return record }
-        // A stop that arrives after the body has succeeded has no effect.
+        // A stop that arrives after the body has succeeded has no effect, although it has marked the attempt as
+        // cancelled.
         record.stop = nil
         record.isCancelled = nil
         record.failure = failure?.prefix(scalars: 1024)

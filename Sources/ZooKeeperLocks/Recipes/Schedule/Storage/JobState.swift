@@ -49,6 +49,7 @@ struct JobState: Sendable {
         if attempt.request == nil || (endsPeriod && isOpen) {
             record.value = attempt
         } else {
+            // A requested run of an earlier period can still be the job's latest success.
             record.value?.lastSuccess = attempt.lastSuccess
         }
         history.value = JobHistory(earlier + [attempt], record: record.value)
