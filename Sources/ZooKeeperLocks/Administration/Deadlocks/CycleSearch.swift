@@ -79,7 +79,8 @@ struct CycleSearch {
         return edges
     }
 
-    /// Records the cycle and breaks its victim. Returns `false` if the cycle contains no holder.
+    /// Records the cycle, and removes its victim from the graph as breaking that lock would. The victim is the holder
+    /// that requested its lock last. Returns `false` if the cycle contains no holder.
     private mutating func breakCycle(_ edges: [WaitForGraph.Edge]) -> Bool {
         // Breaking a waiter would not help, because it rejoins the queue.
         let holders = edges.filter { !graph.isStuck($0.blocker) }

@@ -19,13 +19,16 @@ struct DeadlockSearch {
         budget = limit
     }
 
-    /// Searches the subtree at `root`, reading at most `limit` znodes before the confirmation.
+    /// Searches the subtree at `root`, and confirms any deadlocks by reading the queues again.
+    ///
+    /// - Parameter limit: The most znodes to read in the search itself.
     static func report(
         under root: NodePath, limit: Int?, _ client: ZooKeeperClient
     ) async throws(ZooKeeperError) -> DeadlockReport {
         var search = DeadlockSearch(client, limit: limit)
         var level = [root]
         while !level.isEmpty { level = try await search.read(level, requiring: root) }
+        // A waiter's data lists the locks that its task holds, so an unreadable waiter can hide a cycle.
         for queue in search.queues {
             if try await search.hasUnreadableWaiter(queue) { search.report.unreadable.append(queue.path) }
         }
@@ -36,8 +39,8 @@ struct DeadlockSearch {
 
     /// Searches for the deadlocks of a task that holds `nodes` and waits for the locks at `awaited`.
     ///
-    /// A record lists what a waiter holds, and not what a holder waits for. The search therefore follows a cycle
-    /// backwards: from the task's locks to their waiters, and then to the locks that those waiters hold.
+    /// A contender's data lists what a waiter holds, and not what a holder waits for. The search therefore follows a
+    /// cycle backwards: from the task's locks to their waiters, and then to the locks that those waiters hold.
     static func deadlocks(
         following nodes: [NodePath], awaited: [NodePath], _ client: ZooKeeperClient
     ) async throws(ZooKeeperError) -> [Deadlock] {
@@ -50,9 +53,11 @@ struct DeadlockSearch {
             let known = search.queues.count
             _ = try await search.read(level)
             let held = search.queues[known...].flatMap(\.entries).flatMap { $0.owner?.holding ?? [] }
+            // The search keeps only the queues that have more than one contender.
+            let mayHaveWaiters = !search.queues.isEmpty
             // In the usual case, no contender waits for the task's locks, and the search ends here. Otherwise it also
             // needs the awaited queues, whose holders close a cycle.
-            paths = search.queues.isEmpty ? [] : held.compactMap(\.parent) + awaited
+            paths = mayHaveWaiters ? held.compactMap(\.parent) + awaited : []
         }
     }
 
@@ -152,8 +157,9 @@ struct DeadlockSearch {
             if let limit, let stat = try await client.exists(path), stat.numChildren > limit {
                 return Listing(path: path, children: .success(nil))
             }
-            return Listing(
-                path: path, children: .success(try await client.children(path).filter { !ChildName.isAnchor($0) }))
+            // An anchor is an empty znode that only keeps an ACL in use, and it may be unreadable.
+            let children = try await client.children(path).filter { !ChildName.isAnchor($0) }
+            return Listing(path: path, children: .success(children))
         } catch {
             return Listing(path: path, children: .failure(error))
         }

@@ -91,6 +91,9 @@ struct WaitForGraph {
     private(set) var work = 0
 
     /// Creates the graph, and reduces it by removing every contender that can finish.
+    ///
+    /// A contender is *nested* in the locks that its task already holds, which *enclose* it. It can finish if it can be
+    /// granted its lock, and so can every contender that is nested in it.
     init(_ snapshots: [QueueSnapshot]) {
         var indices: [Identity: Int] = [:]
         // For each holder's UUID, the contenders whose tasks hold that lock, according to their records.
@@ -172,6 +175,8 @@ struct WaitForGraph {
 
     /// Returns the edge from a stuck waiter to the contender nearest to the head that blocks it, or `nil` if `vertex`
     /// is not stuck. This skips the waiters in between, which are only delayed by the cycle.
+    ///
+    /// A waiter is stuck if it cannot be granted its lock even after all contenders that can finish have left.
     mutating func edge(from vertex: Int) -> Edge? {
         work += 1
         guard isStuck(vertex) else { return nil }
@@ -180,9 +185,11 @@ struct WaitForGraph {
         // A waiter that could share the lock with its holders is blocked only by the first waiter, which it cannot pass.
         let fitsWithHolders = queue.occupancy.admits(waiter.entry.claim)
         let blocker = places[fitsWithHolders ? queue.firstWaiter : queue.head]
+        // The blocker cannot finish because it is stuck too, or because its body waits for another lock and is stuck
+        // there.
+        let next = isStuck(blocker.vertex) ? blocker.vertex : firstStuckWaiter(inside: blocker.vertex)
         return Edge(
-            wait: Deadlock.Wait(waiter: waiter.entry, blocker: blocker.entry), blocker: blocker.vertex,
-            next: isStuck(blocker.vertex) ? blocker.vertex : firstStuckWaiter(inside: blocker.vertex))
+            wait: Deadlock.Wait(waiter: waiter.entry, blocker: blocker.entry), blocker: blocker.vertex, next: next)
     }
 
     private mutating func firstBlockedPlace(of waiter: Int) -> Place {
@@ -213,10 +220,11 @@ struct WaitForGraph {
         reduce()
     }
 
-    /// Removes every contender that can finish.
+    /// Removes the contenders in `finishing` from their queues, and then every contender that can finish as a result.
     private mutating func reduce() {
         while !finishing.isEmpty {
-            // A queue must not admit a cancelled waiter, so all contenders of a round leave before any queue advances.
+            // Breaking a lock cancels the waits in its body, so a round can contain waiters that are still stuck. A
+            // queue must not admit those, so all contenders of a round leave before any queue advances.
             let round = finishing
             finishing = []
             var changed: [Int] = []

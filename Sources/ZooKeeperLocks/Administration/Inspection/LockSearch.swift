@@ -129,6 +129,7 @@ enum LockSearch {
         let beneath = names.others
             // Skip ZooKeeper's own system znodes.
             .filter { path != .root || $0 != "zookeeper" }
+            // An anchor is an empty znode that only keeps an ACL in use, and it may be unreadable.
             .filter { !ChildName.isAnchor($0) }
             .map { path.appending(unchecked: $0) }
         // The holder is the first contender whose znode has not been deleted since the listing.

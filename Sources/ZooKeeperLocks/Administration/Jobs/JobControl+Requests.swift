@@ -50,6 +50,9 @@ extension JobControl {
     }
 
     /// Requests a run, and returns it when it has started and `isDone` returns `true`.
+    ///
+    /// - Returns: `nil` if no instance starts the run within `startTimeout`. That time does not pass while another run
+    ///   is in progress, and begins again when that run ends.
     package func run(for scheduledTime: Date?, by user: String?, startTimeout: Duration, until isDone: (JobRun) -> Bool)
         async throws(ZooKeeperError) -> JobRun?
     {
@@ -114,7 +117,10 @@ extension JobControl {
 
     /// Stores a request or joins the pending one, and returns its number.
     ///
-    /// - Parameter number: The number of the caller's earlier request, which is not repeated if it has been started.
+    /// - Parameters:
+    ///   - isDetached: Whether the caller does not wait for the run, so that its cancellation leaves the request
+    ///     stored.
+    ///   - number: The number of the caller's earlier request, which is not repeated if it has been started.
     private func submit(_ scheduled: Int64?, owner: Owner, isDetached: Bool, number: Int64? = nil)
         async throws(ZooKeeperError) -> Int64
     {
@@ -132,8 +138,9 @@ extension JobControl {
         let result = await Watchdog.waitForCleanup(on: client) { await submission.value() }
         if let result { return try result.get() }
 
-        // A watchdog is about to kill the process, so the caller cannot wait any longer. The withdrawal gets only another
-        // grace period, and then continues in the background.
+        // The caller runs under the watchdog of a lock that has been lost. That watchdog is about to kill the process,
+        // so the caller cannot wait any longer. The withdrawal gets only another grace period, and then continues in
+        // the background.
         if !isDetached {
             await Watchdog.waitForCleanup(on: client) {
                 guard case .success(let number) = await submission.value() else { return }
@@ -151,13 +158,14 @@ extension JobControl {
     private func storeRequest(_ scheduled: Int64?, owner: Owner, isDetached: Bool, number earlierNumber: Int64?)
         async throws(ZooKeeperError) -> Int64
     {
-        var number = earlierNumber
+        // The closure runs again after a conflict or a lost response, and may then choose another number.
+        var lastChosenNumber = earlierNumber
         try await change("run") { control, state throws(ZooKeeperError) in
             // A run that has started since the first read serves this caller too.
-            if let number, state.hasTaken(number, for: scheduled) { return }
+            if let lastChosenNumber, state.hasTaken(lastChosenNumber, for: scheduled) { return }
             // Only one request is pending at a time, so a new one and a pending one have the same number.
             let nextNumber = control.takenRequests + 1
-            number = nextNumber
+            lastChosenNumber = nextNumber
             var request =
                 control.request ?? JobRequest(number: nextNumber, owner: owner, scheduled: scheduled, isDetached: false)
             guard request.scheduled == scheduled else {
@@ -169,7 +177,7 @@ extension JobControl {
             control.request = request
         }
         // The closure has run at least once, so there is always a number.
-        return number ?? 0
+        return lastChosenNumber ?? 0
     }
 
     /// Withdraws a request, and returns `false` if an instance has started it.

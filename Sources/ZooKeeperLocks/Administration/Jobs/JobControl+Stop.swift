@@ -42,25 +42,24 @@ extension JobControl {
     /// Stores the stop in the running attempt, and returns that attempt. Returns `nil` if no run is in progress, or if
     /// another period's run has begun since the first try.
     private func submit(_ stop: JobRecord.Stop) async throws(ZooKeeperError) -> JobRecord? {
-        // Until a write is confirmed, this is the attempt for which the stop was last sent.
+        // The attempt for which an earlier try sent the stop, which may or may not have been stored.
+        var lastSent: JobRecord?
+        // The attempt whose stop is known to be stored.
         var stopped: JobRecord?
+        // The closure returns whether there is nothing left to write.
         try await repeating("stop") { () async throws(ZooKeeperError) in
             // Nothing is written if no run is found, so an outdated read would not be noticed.
             try await client.sync(path)
             let (state, runs) = try await store.readRuns()
             guard state.exists else { throw missingJob("stop") }
             // The response may have been lost, or another operator may have been faster.
-            if let stored = state.attempts.last(where: { $0.holder == stopped?.holder && $0.stop != nil }) {
+            if let stored = state.attempts.last(where: { $0.holder == lastSent?.holder && $0.stop != nil }) {
                 stopped = stored
                 return true
             }
+            guard let attempt = state.attempts.last, runs.first?.outcome == .running else { return true }
             // After a conflict, stop a retry of the same period, but not the run of another period.
-            guard let attempt = state.attempts.last, runs.first?.outcome == .running,
-                attempt.scheduled == (stopped ?? attempt).scheduled
-            else {
-                stopped = nil
-                return true
-            }
+            if let lastSent, lastSent.scheduled != attempt.scheduled { return true }
             guard attempt.acceptsStop == true else {
                 throw error(
                     .invalidArgument, "stop",
@@ -68,13 +67,15 @@ extension JobControl {
                         + "pause the job, and then break its lock")
             }
             let changed = attempt.stopped(attempt.stop ?? stop)
-            stopped = changed
+            lastSent = changed
             var new = state
             var transaction = Transaction()
             new.update(changed)
             store.add(&new.history, replacing: state.history, to: &transaction)
             store.add(&new.record, replacing: state.record, to: &transaction)
-            return try await store.commitUnlessChanged(transaction)
+            let isStored = try await store.commitUnlessChanged(transaction)
+            if isStored { stopped = changed }
+            return isStored
         }
         return stopped
     }

@@ -131,12 +131,16 @@ public struct JobControl: Sendable {
         isSuperseded: ((_ current: JobControlRecord) -> (_ earlier: JobControlRecord) -> Bool)? = nil,
         _ change: (inout JobControlRecord, JobState) throws(ZooKeeperError) -> Void
     ) async throws(ZooKeeperError) {
+        // What the previous try read, if its write had a conflict. The next try may then read only the control znode.
         var conflicting: JobState?
+        // An earlier try's write whose outcome is unknown.
         var unconfirmed: UnconfirmedControlWrite?
+        // The closure returns whether there is nothing left to write.
         try await repeating(operation) { () async throws(ZooKeeperError) in
             let state = try await readState(afterConflictWith: conflicting.take())
             guard state.exists else { throw missingJob(operation) }
             let old = state.control.value ?? JobControlRecord()
+            // That write has failed if another client's has taken the version that it would have produced.
             if unconfirmed?.hasFailed(given: state.control) == true { unconfirmed = nil }
             if let unconfirmed, let isSuperseded {
                 // The job has been removed since the write, which must not be repeated for a new job.

@@ -40,6 +40,7 @@ struct PathReplacement: Sendable {
         } catch {
             for holder in holders {
                 holder.withHoldState { $0.expectsDeletion = false }
+                // Report a deletion that arrived while it was expected.
                 holder.finishLoss()
             }
             throw error
@@ -99,7 +100,8 @@ struct PathReplacement: Sendable {
 
     /// Reads the path, and returns the transaction that deletes it with all contenders and stripes, and creates it again.
     ///
-    /// - Parameter raisesVersion: Whether to give the new path a data version that the old path never had.
+    /// - Parameter raisesVersion: Whether to raise the new path's data version, so that another client's conditional
+    ///   write that was meant for the old path fails.
     private func transaction(raisesVersion: Bool) async throws(ZooKeeperError) -> Transaction {
         let acl = try await client.inheritableACL(of: path)
         let (old, stat) = try await client.get(path)
@@ -113,7 +115,7 @@ struct PathReplacement: Sendable {
         if let pathLease { transaction = pathLease.guard(transaction) }
         let names = try await client.children(path)
         let stripes = names.filter { StripeLayout.isStripe($0) }
-        // A recursive change may have mistaken this path for a parent of semaphores.
+        // `zklock change --recursive` may have mistaken this path for a parent of semaphores, and left its record here.
         if names.contains(PermitChanges.nodeName) {
             transaction.delete(path.appending(unchecked: PermitChanges.nodeName))
         }

@@ -56,7 +56,10 @@ package struct SemaphoreTree: Sendable {
 
     /// Makes a change apply to the semaphores that are created from now on; see ``PermitChanges``.
     ///
-    /// - Returns: Whether the path had to be created.
+    /// The change is stored in a *record*, which is a child of the root that maps each previous number to the new one.
+    /// Earlier changes may have left other records further down.
+    ///
+    /// - Returns: Whether the root had to be created.
     package func recordChange(to permits: Int, replacing previous: Set<Int>, in contents: Contents) async throws -> Bool
     {
         let rootRecord = try root.appending(PermitChanges.nodeName)
@@ -90,9 +93,12 @@ package struct SemaphoreTree: Sendable {
     private func update(
         _ node: NodePath, to permits: Int, replacing previous: Set<Int>, inherited: PermitChanges, acl: [ACL]?
     ) async throws {
+        let mayCreate = acl != nil
         try await client.update(node, acl: acl ?? []) { data in
-            if data == nil, acl == nil { throw MissingRecord() }
-            guard var changes = data.map({ PermitChanges($0) }) ?? inherited else {
+            let isMissing = data == nil
+            if isMissing, !mayCreate { throw MissingRecord() }
+            let current: PermitChanges? = if let data { PermitChanges(data) } else { inherited }
+            guard var changes = current else {
                 throw ZooKeeperError(
                     .invalidArgument, operation: "change", path: node,
                     detail:

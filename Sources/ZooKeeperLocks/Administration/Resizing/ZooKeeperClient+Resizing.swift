@@ -56,6 +56,7 @@ extension ZooKeeperClient {
             try self.semaphore(
                 path, permits: permits, options: Self.resizeOptions(acl, "resizing to \(permits) permits"))
         }
+        // All steps of the call count as one waiting call towards the client's `maximumWaitingCalls`.
         let place = try plan.takePlace(for: semaphore.queue)
         defer { place?.leave() }
         let data = ParentData.semaphore(permits)
