@@ -55,6 +55,9 @@ extension BodyRunner {
     ///
     /// The body runs in its own task on the caller's actor. That task is cancelled if the resource is lost.
     ///
+    /// The start of the work *collects* the grant. If that takes too long, the client *returns* the grant by releasing
+    /// it, and this method throws ``ReturnedGrant`` so that the call waits again.
+    ///
     /// - Parameter scope: The scope of a reentrant lock, which nested calls can join.
     /// - Parameter keys: The keys of a striped lock, whose stripes nested calls can join.
     /// - Parameter shield: Decides whether the caller's cancellation reaches the body.
@@ -96,7 +99,7 @@ extension BodyRunner {
                         guard isCollected else { throw ReturnedGrant() }
                     }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
-                    // ended.
+                    // ended. This task therefore checks for a loss at both points, which also records the body's stage.
                     if let lost = lossError(.running) {
                         progress.lost = lost
                         return

@@ -16,6 +16,9 @@ final class CancellationShield: Sendable {
     init(for lease: Lease) { self.lease = lease }
 
     /// Runs `work` in the lease's body, unless the caller has already been cancelled.
+    ///
+    /// Once the work has begun, the shield keeps that cancellation from it. This method must therefore cancel the work
+    /// itself if a lock that encloses the call is lost.
     func run<Value>(_ work: () async throws -> Value) async throws -> Value {
         let mayBegin = stage.withLock { stage in
             if stage == .preparing { stage = .working }
@@ -35,16 +38,18 @@ final class CancellationShield: Sendable {
         let distantLoss = EnclosingLoss(in: bodies, under: Watchdog.enclosing, ignoring: lease, includingStarters: true)
         distantLoss?.stopping { [self] in
             let previous = stage.withLock { exchange(&$0, with: .enclosingLockLost) }
-            if previous == .cancelled { body?.cancel() }
+            let isCallerCancelled = previous == .cancelled
+            if isCallerCancelled { body?.cancel() }
         }
         defer { distantLoss?.end() }
         return try await work()
     }
 
-    /// Records the caller's cancellation, and returns whether the body continues.
+    /// Records the caller's cancellation, and returns whether the body continues because other callers need its result.
     func absorbsCancellation() -> Bool {
         let previous = stage.withLock { exchange(&$0, with: .cancelled) }
-        // The cancellation takes effect if the work has not begun, or if an enclosing lock has been lost.
+        // The stage is not `working` if the work has not begun, or if an enclosing lock has been lost. The cancellation
+        // then takes effect.
         guard previous == .working else { return false }
 
         // The caller can no longer stop work that hangs, so the hold needs a limit.

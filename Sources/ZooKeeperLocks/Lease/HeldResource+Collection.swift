@@ -24,8 +24,10 @@ private enum CollectionTimeout {
 /// The client's threads keep a session alive even if all tasks hang. A grant that does not reach the application is
 /// therefore released, which is safe because no work has begun.
 extension HeldResource {
-    /// Starts the time within which a task must call ``collect()``. That is the session timeout, or a much shorter limit
-    /// if the process seems to hang.
+    /// Starts the time within which a task must take over a new grant by calling ``collect()``. Otherwise the client
+    /// *returns* the grant by releasing it, because its threads keep the session alive even if all tasks hang.
+    ///
+    /// The time is the session timeout, or much shorter if the task of an earlier returned grant still seems to hang.
     ///
     /// - Parameter start: When the call's task was last known to run, or `nil` if it is running now.
     @inline(__always) func awaitCollection(in session: Session, callSince start: @autoclosure () -> Uptime? = nil) {
@@ -73,8 +75,9 @@ extension HeldResource {
         case .awaited(let session, let id): session.services.deferredWork.cancel(id)
         case .awaitedPrecisely(let timer): TimerThread.shared.cancel(timer)
         case .returned(let session):
+            // This task no longer seems to hang, so it must stop shortening the time limits of other grants.
             session?.services.returnedGrants.withLock { $0.recordResumption() }
-            // The timer may not have done this yet.
+            // The timer that has marked the grant as returned may not have released it yet.
             releaseUncollected()
             return false
         }
@@ -83,7 +86,8 @@ extension HeldResource {
 
     var isReturned: Bool { withHoldState { $0.collection.isReturned } }
 
-    /// Releases a grant that no task has collected in time, so that a hung task does not block other contenders.
+    /// Releases a grant that no task has taken over with ``collect()`` in time, so that a hung task does not block
+    /// other contenders.
     private func returnGrant(in session: Session, hadShortLimit: Bool) {
         let timeout = session.timeout
         let isResponding = client.isServerResponding
@@ -101,6 +105,7 @@ extension HeldResource {
             }
 
             state.collection = .returned(session)
+            // The whole process may hang, so calls that are already waiting get less time until this task resumes.
             session.services.returnedGrants.withLock { $0.recordReturn(hadShortLimit: hadShortLimit, at: .now) }
             return .returned(wasHeld: state.loss == nil && !state.isReleased)
         }

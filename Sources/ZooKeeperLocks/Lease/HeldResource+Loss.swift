@@ -18,8 +18,11 @@ struct HolderStop: Sendable {
     let streamKeys: [Int]
     let handlers: [@Sendable (LossReason) -> Void]
 
-    /// Ends the streams, and then cancels the bodies. Resuming a stream's reader can block indefinitely at a thread limit,
-    /// so a timer cancels them if one stream takes a quarter of the stop margin (from 25 to 150 ms).
+    /// Ends the holder's event streams, and then cancels its bodies, because a cancelled reader could miss the `lost`
+    /// event.
+    ///
+    /// Resuming a stream's reader can block indefinitely at a thread limit. A timer therefore cancels the bodies if one
+    /// stream takes a quarter of the time that they have to stop (from 25 to 150 ms).
     func perform(on client: ZooKeeperClient, endStream: (Int) -> Void) {
         let cancel: @Sendable () -> Void = { for handler in handlers { handler(reason) } }
         // A timer may already have called the handlers, which tolerate a second call.
@@ -87,7 +90,7 @@ extension HeldResource {
         stream.finish()
     }
 
-    /// Performs the steps of a recorded loss that no other thread has begun.
+    /// Stops the holder after a recorded loss, and then reports the loss. Skips a step that another thread has begun.
     ///
     /// - Parameter begin: Logs the loss and does any other work that cannot block.
     /// - Returns: The reason, if this call has reported the loss.
@@ -99,9 +102,10 @@ extension HeldResource {
         stopHolder()
         guard let report else { return nil }
 
-        // Free the handlers, and everything that they capture, outside the mutex.
-        let handlers = withHoldState { $0.removeLossHandlers() }
-        _ = handlers
+        // Both steps have copied the closures that they call. Drop the stored handlers, which can retain the holder,
+        // and release them and everything that they capture outside the mutex.
+        let storedHandlers = withHoldState { $0.removeLossHandlers() }
+        _ = storedHandlers
         report.hold?.ended(by: report.reason)
         for handler in report.handlers { handler(report.reason) }
         return report.reason

@@ -14,7 +14,8 @@ extension Lease: BodyRunner {
             LossHandler(
                 stop: { _ in body.cancel() },
                 notify: { [self] _ in
-                    // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
+                    // The check logs an error if the body outlasts its lease. A nested scope counts as part of the
+                    // outermost body, so it needs no check of its own.
                     if !isNested { holder.scheduleOverrunCheck(origin: origin) }
                 }))
         guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }

@@ -17,7 +17,7 @@ extension Lease {
         waitingFor limit: Duration?, andWhileHeld: Bool = false,
         _ write: @escaping @Sendable () async throws(LockError) -> Value
     ) async -> Result<Value, LockError>? {
-        // The application's work has ended, so it is not at fault if the write outlasts the lease.
+        // This call marks the body as ended, so that the application is not blamed if the write outlasts the lease.
         _ = currentLoss(.ended)
         let outcome = Promise<Result<Value, LockError>?>()
         // After a session expiry, keep waiting: the write ends immediately anyway, and may just have succeeded.
@@ -25,6 +25,7 @@ extension Lease {
             if currentLoss() != .sessionExpired { outcome.resolve(nil) }
         }
 
+        // Postpone both the holder's own release and a forced one after `maximumHold`.
         let defersRelease = deferRelease()
         contender.beginRecording()
         Task.detached { [self] in
@@ -35,7 +36,8 @@ extension Lease {
                 stopWaiting()
             }
             // A caller that still waits receives a loss as its error, so log that only if it has stopped waiting.
-            if case .failure(let error) = result, error.category != .lost || outcome.current != nil {
+            var hasCallerStoppedWaiting: Bool { outcome.current != nil }
+            if case .failure(let error) = result, error.category != .lost || hasCallerStoppedWaiting {
                 client.reportLimited(
                     .error, "finished work could not be recorded, so it may run again", context: holder.logContext,
                     metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.error": "\(error)"])

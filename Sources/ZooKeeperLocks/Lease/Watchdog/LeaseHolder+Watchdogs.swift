@@ -21,8 +21,11 @@ extension LeaseHolder {
     private static var closureWait: Duration { .milliseconds(100) }
     private static var closureWaitAfterLoss: Duration { .milliseconds(10) }
 
-    /// Waits briefly for the last watchdog's closure to end and release the lock. A closure whose last statement resumes
-    /// its body ends just after that body, and the caller's next attempt must not find the lock busy.
+    /// Waits briefly for the release, if a body has ended and left it to a `withWatchdog` closure that is still
+    /// running.
+    ///
+    /// A closure whose last statement resumes its body ends just after that body, and the caller's next attempt must
+    /// not find the lock busy.
     func waitBrieflyForWatchdogs() async {
         guard let wait = withHoldState(\.watchdogWait) else { return }
 

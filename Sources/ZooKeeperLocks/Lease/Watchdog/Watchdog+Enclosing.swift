@@ -27,6 +27,8 @@ extension Watchdog {
 
     /// Calls `stopWaiting` if a watchdog around the current task has lost its lock, and is still running after the grace
     /// period. ``EnclosingLoss/end()`` must be called on the result.
+    ///
+    /// That watchdog kills the process unless its closure ends soon, so a call inside it must not keep waiting.
     static func afterEnclosingLoss(ignoring ignored: Lease? = nil, _ stopWaiting: @escaping @Sendable () -> Void)
         -> EnclosingLoss?
     {
@@ -46,8 +48,10 @@ extension Watchdog {
             stop: { if self.isRunning { handler.stop?($0) } }, notify: { if self.isRunning { handler.notify?($0) } })
     }
 
-    /// Runs `cleanup` despite a cancellation, and waits for it unless a watchdog around the current task loses its lock.
-    /// The client's shutdown then waits briefly for it instead.
+    /// Runs `cleanup` despite a cancellation, and waits for it.
+    ///
+    /// The wait ends early if a watchdog around the current task loses its lock, because waiting could then get the
+    /// process killed. The client's shutdown waits briefly for the cleanup instead.
     ///
     /// - Returns: `nil` if the cleanup continues in the background.
     @discardableResult

@@ -31,9 +31,10 @@ final class Watchdog: Sendable {
         do { timer = try KillTimer(for: lease.path) } catch { throw .session(error) }
         state = Locked(State(lease: lease, session: session))
 
+        // From now on, a body that ends leaves the release of the lock to its last running watchdog.
         lease.holder.addWatchdog()
         do throws(LockError) {
-            // The body may have ended just before the watchdog was counted.
+            // Check again, because the body may have ended and released the lock just before that.
             try lease.checkHeld()
             try armFirst(at: Uptime(lease.validUntil))
         } catch {
@@ -90,6 +91,7 @@ final class Watchdog: Sendable {
 }
 
 extension Watchdog.State {
+    /// Sets the timer that kills the process, and returns its deadline. Kills the process now if no time is left.
     fileprivate mutating func update(_ timer: KillTimer) -> Uptime? {
         switch policy.decide(observation, at: .now) {
         case .killNow:
@@ -97,6 +99,7 @@ extension Watchdog.State {
             return nil
         case .kill(let deadline, let startsHeartbeats):
             move(timer, to: deadline)
+            // A lost contender sends no heartbeats, so the watchdog has to keep extending the lease for its closure.
             if startsHeartbeats { startHeartbeats() }
             return deadline
         }

@@ -36,13 +36,16 @@ struct WatchdogPolicy: Sendable {
     /// One stop margin after the client learned that the lock may have passed to another holder.
     private var endOfMargin: Uptime?
 
+    /// Decides when to kill the process, if the `withWatchdog` closure is still running then.
     mutating func decide(_ lease: Observation, at now: Uptime) -> Decision {
-        // In both of these cases, the closure has already used up its time to stop.
+        // The closure has already used up its time to stop if the lock is forcibly released after `maximumHold`, or if
+        // a shutdown has abandoned its wait for the holders.
         let isForciblyReleased = lease.isReleased && lease.isOverdue
         if isForciblyReleased || lease.isAbandoned { return .killNow }
 
         if lease.mayHavePassedOn {
-            // The closure gets one stop margin from the first such observation, but never more than the lease.
+            // Another holder may be running. From the first such observation, the closure gets the usual time that a
+            // cancelled body has to stop, but never more than the lease.
             let end = endOfMargin ?? now + lease.stopMargin
             endOfMargin = end
             return .kill(at: min(end, lease.validUntil), startsHeartbeats: false)
