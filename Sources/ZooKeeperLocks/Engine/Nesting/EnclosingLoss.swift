@@ -22,7 +22,8 @@ final class EnclosingLoss: Sendable {
 
     private let state: Locked<State>
 
-    /// Returns `nil` if no body awaits the current task, and none of the watchdogs is running.
+    /// Collects the leases and batches whose loss concerns the current task: those of the bodies that await it, and of
+    /// the watchdogs that are still running. Returns `nil` if there are none.
     ///
     /// - Parameter ignored: A lease whose loss is not reported.
     /// - Parameter includingStarters: Whether to include bodies that started the task, but may not await it.
@@ -32,6 +33,7 @@ final class EnclosingLoss: Sendable {
     ) {
         let resources = bodies.compactMap { enclosing -> (any HeldResource)? in
             guard enclosing.awaitsCurrentTask || includingStarters else { return nil }
+            // A running body without a lease holds a batch.
             guard let lease = enclosing.body.lease else { return enclosing.body.holder as? any HeldResource }
             return lease === ignored ? nil : lease.holder
         }

@@ -16,6 +16,8 @@ final class ExemptionExpiry: Sendable {
     }
 
     /// Calls `abandonWait` when a shutdown has begun and the exemption from it has expired, until ``end()`` is called.
+    ///
+    /// A wait is exempt from a shutdown while the bodies that may need its lock, its *sponsors*, are running.
     func observe(_ abandonWait: @escaping @Sendable () -> Void) {
         // Not detached, because a task finds its service through a task-local value.
         let task = Task { [client, exemption] in

@@ -55,10 +55,12 @@ package final class NestedWait: Sendable {
         }
     }
 
+    /// Logs a warning for each deadlock that this wait is part of.
     private func check(_ client: ZooKeeperClient) async {
         // Ignore errors. The wait itself reports any that affect it.
         let deadlocks = try? await DeadlockSearch.deadlocks(following: holding, awaited: paths, client)
         for deadlock in deadlocks ?? [] {
+            // Recognize this wait by the lock that it requests, and the held znodes that its waiter's record lists.
             let own = deadlock.waits.first { paths.contains($0.lock) && $0.waiter.owner?.holding == holding }
             guard let own else { continue }
             client.configuration.logger.report(

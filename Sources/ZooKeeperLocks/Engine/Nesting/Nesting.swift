@@ -22,7 +22,8 @@ struct Nesting {
         }
     }
 
-    /// Describes a call for `paths` to the admission queue.
+    /// Describes what the caller holds to the ``AdmissionQueue``, which delays a call for `paths` until the session has
+    /// room for its znodes. The call must not wait there for a lock or for room that only its own caller can release.
     func caller(requesting paths: @autoclosure () -> [NodePath]) -> AdmissionDemand.Caller {
         var caller = AdmissionDemand.Caller()
         var counted = [ObjectIdentifier]()
@@ -33,7 +34,8 @@ struct Nesting {
                 caller.holdsRequestedLock = true
             }
             // Another task's body can still release its lock, and the scopes of a reentrant lock share one contender.
-            guard enclosing.taskDistance == 0, !counted.contains(ObjectIdentifier(driver)) else { continue }
+            let isCalledByBodyItself = enclosing.taskDistance == 0
+            guard isCalledByBodyItself, !counted.contains(ObjectIdentifier(driver)) else { continue }
             counted.append(ObjectIdentifier(driver))
             caller.heldBytes += lease.contender.ticket.reservation?.bytes ?? 0
         }

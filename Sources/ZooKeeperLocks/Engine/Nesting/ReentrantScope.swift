@@ -43,7 +43,7 @@ final class ReentrantScope: Sendable {
         /// The number of nested scopes that are inside, and the total capacity that they use.
         var inside = 0
         var taken = 0
-        var waiting: [(share: Int, turn: PlainWait<Admission>)] = []
+        var waiting: [(share: Int, wait: PlainWait<Admission>)] = []
 
         mutating func admit(_ share: Int) {
             inside += 1
@@ -135,37 +135,41 @@ final class ReentrantScope: Sendable {
 
     /// Waits until this scope admits a nested scope with `claim`.
     ///
+    /// Nested calls that share a lease follow the lock's rules among themselves. They enter in FIFO order, and each
+    /// takes a share of the scope's capacity: all of it if it is exclusive, 1 as a reader, or its number of permits.
+    ///
     /// - Parameter deadline: When to stop waiting, or `nil` for no limit. If it has already passed, the nested scope is
     ///   admitted immediately or not at all.
     func admit(as claim: Claim, until deadline: Uptime?) async -> Admission {
         let share = Self.share(of: claim)
         let mayWait = deadline.map { $0 > .now } ?? true
-        let turn = PlainWait<Admission>()
+        let wait = PlainWait<Admission>()
         let immediate = state.withLock { state -> Admission? in
             if state.lease == nil { return .ended }
-            guard state.taken + share > capacity || !state.waiting.isEmpty else {
+            let fits = state.taken + share <= capacity
+            if fits, state.waiting.isEmpty {
                 state.admit(share)
                 return .admitted
             }
             guard mayWait else { return .timedOut(ahead: state.waiting.count + state.inside) }
-            state.waiting.append((share, turn))
+            state.waiting.append((share, wait))
             return nil
         }
         if let immediate { return immediate }
-        turn.start(until: deadline) { [self] reason in
-            withdraw(turn) { reason == .timedOut ? .timedOut(ahead: $0) : .cancelled }
+        wait.start(until: deadline) { [self] reason in
+            withdraw(wait) { reason == .timedOut ? .timedOut(ahead: $0) : .cancelled }
         }
         // Observe the loss directly, because it cancels the body but not the unstructured tasks that the body started.
         let holder = state.withLock { $0.lease }?.holder
-        let handler = holder?.onLoss { [self] reason in withdraw(turn) { _ in .lost(reason) } }
+        let handler = holder?.onLoss { [self] reason in withdraw(wait) { _ in .lost(reason) } }
         defer { if let handler { holder?.removeLossHandler(handler) } }
         // A released lease is never lost, so nothing else would end the wait if the client closed.
         let releaseHandler = holder?.onRelease { [self] in
             let ending = ending
-            withdraw(turn) { _ in ending }
+            withdraw(wait) { _ in ending }
         }
         defer { if let releaseHandler { holder?.removeReleaseHandler(releaseHandler) } }
-        return await turn.outcome()
+        return await wait.outcome()
     }
 
     /// The result for a waiting scope if this scope or its lease ends now. A loss cancels the body before it notifies the
@@ -174,15 +178,15 @@ final class ReentrantScope: Sendable {
         state.withLock { $0.lease }?.holder.withHoldState { $0.loss }.map(Admission.lost) ?? .ended
     }
 
-    /// Ends the wait of `turn` with the result of `admission`, and admits the scopes behind it that now fit.
-    private func withdraw(_ turn: PlainWait<Admission>, _ admission: (_ ahead: Int) -> Admission) {
+    /// Ends a nested scope's `wait` with the result of `admission`, and admits the scopes behind it that now fit.
+    private func withdraw(_ wait: PlainWait<Admission>, _ admission: (_ ahead: Int) -> Admission) {
         let (ahead, next) = state.withLock { state -> (Int?, [PlainWait<Admission>]) in
-            guard let index = state.waiting.firstIndex(where: { $0.turn === turn }) else { return (nil, []) }
+            guard let index = state.waiting.firstIndex(where: { $0.wait === wait }) else { return (nil, []) }
             state.waiting.remove(at: index)
             return (index + state.inside, admitNext(&state))
         }
-        // If the scope was already admitted, there is nothing to withdraw and it stays inside.
-        if let ahead { turn.finish(admission(ahead)) }
+        // `ahead` is `nil` if the wait has already ended. A scope that was admitted then stays inside.
+        if let ahead { wait.finish(admission(ahead)) }
         for successor in next { successor.finish(.admitted) }
     }
 
@@ -191,7 +195,7 @@ final class ReentrantScope: Sendable {
         var admitted: [PlainWait<Admission>] = []
         while let first = state.waiting.first, state.taken + first.share <= capacity {
             state.admit(first.share)
-            admitted.append(state.waiting.removeFirst().turn)
+            admitted.append(state.waiting.removeFirst().wait)
         }
         return admitted
     }
@@ -203,7 +207,7 @@ final class ReentrantScope: Sendable {
             state.taken -= Self.share(of: claim)
             return (admitNext(&state), state.lease == nil && state.inside == 0)
         }
-        for turn in next { turn.finish(.admitted) }
+        for wait in next { wait.finish(.admitted) }
         if isDrained { self.isDrained.resolve(()) }
     }
 
@@ -221,7 +225,7 @@ final class ReentrantScope: Sendable {
             defer { state.waiting = [] }
             return (state.waiting, state.inside)
         }
-        for entry in waiting { entry.turn.finish(ending) }
+        for entry in waiting { entry.wait.finish(ending) }
         if inside > 0 { await isDrained.value() }
     }
 }

@@ -39,6 +39,10 @@ struct ShutdownExemption {
 }
 
 extension ShutdownExemption {
+    /// Finds a request's *sponsors*: the enclosing bodies that may need it in order to finish. While it has one, the
+    /// request continues during a graceful shutdown. The service and the client shut down separately, so each has a
+    /// list.
+    ///
     /// - Parameters:
     ///   - paths: The requested paths.
     ///   - client: The client that makes the request; `nil` if only ``fromService`` matters.
@@ -50,6 +54,7 @@ extension ShutdownExemption {
             let lease = enclosing.body.lease
             // An elected service receives the shutdown itself, so its waits end like those of any other service.
             if lease?.contender.configuration.bodyIsService == true { continue }
+            // A running body without a lease holds a batch.
             let held =
                 lease?.contender.driver.paths ?? (enclosing.body.holder as? any BodyRunner).map { [$0.path] } ?? []
             // An unstructured task that requests the lock of the body that started it is the next holder, not part of

@@ -49,6 +49,9 @@ struct WaitPlan: Sendable {
         timeout = onlyIfAvailable ? .zero : nil
     }
 
+    /// Decides from what the calling task already holds whether a graceful shutdown ends its wait, and whether it could
+    /// deadlock. A known reason why the wait may fail is kept as its `obstacle`, for a later error or warning.
+    ///
     /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
     @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, _ call: CallPlan) throws(LockError) {
@@ -67,7 +70,8 @@ struct WaitPlan: Sendable {
         }
         let held = Nesting(of: lockQueue.client, in: bodies)
         caller = held.caller(requesting: paths ?? [lockQueue.path])
-        // An election candidate has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
+        // A call that an enclosing body may need in order to finish is exempt from a shutdown. An election candidate
+        // has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
         let exemption =
             lockQueue.configuration.bodyEndsAtShutdown
             ? .none : ShutdownExemption(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
@@ -100,8 +104,10 @@ struct WaitPlan: Sendable {
             let timer = Self.scheduleDeadlockWarning(for: conflict)
             obstacle = .parentBodyLease(timer)
         }
-        // A shared contender outlives the wait of any one task, so its record cannot say what that task holds.
-        guard paths != nil || lockQueue.configuration.turns == nil else { return }
+        // The waiter's record lists what its task holds, so that deadlocks between locks can be found. That is
+        // impossible if tasks take turns on a shared contender, which outlives the wait of any one task.
+        let hasOwnContender = paths != nil || lockQueue.configuration.turns == nil
+        guard hasOwnContender else { return }
         nested = NestedWait(
             for: requested, on: lockQueue.client,
             holding: HeldByEnclosingProcess.nodes + Nesting.nodesAwaitingCurrentTask(in: bodies))
@@ -117,7 +123,8 @@ struct WaitPlan: Sendable {
         }
     }
 
-    /// Counts the call as waiting, and sets its deadline.
+    /// Sets the call's deadline, and gives it one of the client's `maximumWaitingCalls` places unless it already has
+    /// one.
     ///
     /// - Throws: An error if the client has too many waiting calls.
     @inline(never) mutating func begin(_ call: CallPlan, in lockQueue: LockQueue, paths: [NodePath]? = nil)
@@ -136,6 +143,8 @@ struct WaitPlan: Sendable {
         }
         // A call that only tries the lock waits for no contender, but its wait for the servers needs a limit.
         var length = client.behavior.responseLimit
+        // If the caller asked to wait, then either earlier steps have used up its timeout, or a shutdown has reduced
+        // the wait to one try and is recorded as the obstacle.
         let hasUsedUpTimeout = call.waits && obstacle == nil
         if hasUsedUpTimeout { length = min(length, Self.lastTryLimit) }
         limit = (length, .now + length)
@@ -151,7 +160,9 @@ struct WaitPlan: Sendable {
         onInterruption handler: @escaping @Sendable (QueueMachine.ExitReason) -> Void,
         skipCleanup: @escaping @Sendable () -> Void
     ) {
+        // A wait that continues during a shutdown for the sake of enclosing bodies ends once those have ended.
         exemptionExpiry?.observe { wait.interrupt(.shuttingDown) }
+        // An enclosing body that loses its lock has little time to end, so it must not wait for this call's cleanup.
         guard let loss = enclosingLoss?.observe(skipCleanup) else {
             return wait.start(until: end ?? limit?.end, onInterruption: handler)
         }
