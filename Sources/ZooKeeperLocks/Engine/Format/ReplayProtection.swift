@@ -35,7 +35,8 @@ enum ReplayProtection: Hashable, Sendable {
 
     /// Appends the placeholders' operations, and returns the path and mode with which to create the contender's znode.
     ///
-    /// Each placeholder has a name that the znode may get, and is deleted again in the same transaction.
+    /// A server that replays its log incorrectly can omit a new znode from all listings. A *placeholder* prevents that:
+    /// it has the name that the znode is predicted to get, and the same transaction first creates and deletes it.
     ///
     /// - Parameters:
     ///   - createsPath: Whether the same transaction creates `path`.
