@@ -23,10 +23,15 @@ struct CrashRelease {
         configuration.connectTimeout = .seconds(4)
     }
 
-    /// Exits, after closing the session if that is safe. Call this once zklock's socket has closed.
+    /// Exits the guardian. Call this once zklock's socket has closed.
+    ///
+    /// If zklock has died, this first closes its session where that is safe, so that others need not wait for its
+    /// expiry.
     func exit() -> Never {
+        // There is no record if zklock has no session, or ends it itself.
         guard var dead = session else { Glibc.exit(0) }
-        // Remote work can outlast a command, so its lock is released early only with `--release-after-crash`.
+        // Remote work can outlast a command, so its lock is released early only if `--release-after-crash` has set
+        // `holderDelay`.
         guard let delay = hasStartedCommand ? holderDelay : .zero else { Glibc.exit(0) }
         // A remaining process of the command, or zklock itself, may still rely on the lock.
         guard !hasChildren else { Glibc.exit(0) }

@@ -11,7 +11,8 @@ enum Descendants {
     /// The number of descendants. It is a lower bound if `/proc` hides some, but is 0 only if there are none.
     static var count: Int { max(visible.count, RunningChildren.exist ? 1 : 0) }
 
-    /// Sends each of `signals` once to the members of `group`, and to the visible descendants outside it.
+    /// Sends each of `signals` once to the members of `group`, and to the other descendants that are visible in
+    /// `/proc`.
     ///
     /// - Parameters:
     ///   - group: The command's process group, which is signalled as a whole, as a terminal would.
@@ -41,8 +42,8 @@ enum Descendants {
         for entry in visible where entry.pid != spared { Glibc.kill(entry.pid, SIGKILL) }
     }
 
-    /// Sends SIGKILL to the visible descendants or, if there are none, to the hidden children. Repeat this
-    /// until no descendant remains.
+    /// Sends SIGKILL to the descendants that are visible in `/proc`. If there are none, sends it to this process's own
+    /// children, which `hidepid` or an unusable `/proc` can hide. Repeat this until no descendant remains.
     ///
     /// - Parameters:
     ///   - first: The ID of a process that was started no later than the descendants.

@@ -41,15 +41,17 @@ extension Guardian {
     /// Takes the steps of a stop that are due: the stop signal before the lease expires, then SIGKILL, and finally the
     /// report of any processes that survive it.
     mutating func stopWhenDue() {
-        guard child != nil else { return }
+        guard hasCommand else { return }
         let now = BootTime.now
         if !isLost, now >= stop.stopDue { beginStop(overdue: true) }
+        // A kill is scheduled once the stop signal has been sent to all processes, whatever the cause.
         guard let killDue = stop.killDue else { return }
         finishIfAllExited()
-        let hasFinished = child == nil
+        let hasFinished = !hasCommand
         guard !hasFinished, now >= killDue else { return }
-        if stop.killEnd == nil { notify(.killing) }
-        // Count from the first kill, which is late if the guardian was suspended.
+        let isFirstKill = stop.killEnd == nil
+        if isFirstKill { notify(.killing) }
+        // Repeat the kill for a limited time. Count from the first one, which is late if the guardian was suspended.
         let end = stop.killEnd ?? now + Descendants.killTimeout
         stop.killEnd = end
         killAll(until: end)
@@ -73,7 +75,7 @@ extension Guardian {
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.
     mutating func killAllAndExit() -> Never {
-        guard child != nil else { crashRelease.exit() }
+        guard hasCommand else { crashRelease.exit() }
         let end = BootTime.now + Descendants.killTimeout
         while BootTime.now < end {
             killAll(until: end)

@@ -109,7 +109,7 @@ struct Guardian {
         while true {
             let count = poll(&descriptors, nfds_t(descriptors.count), Int32(clamping: milliseconds))
             // Poll again before starting the command, because an interrupted poll may have missed a queued message.
-            if count < 0, errno == EINTR, start != nil { continue }
+            if count < 0, errno == EINTR, isAboutToStart { continue }
             return count > 0 && descriptors[0].revents != 0
         }
     }
@@ -130,12 +130,14 @@ struct Guardian {
 
     private mutating func handle(_ request: GuardianRequest) {
         switch request {
+        // zklock has all the threads that it needs, so the process limit can no longer make it hang.
         case .ready: limitMonitor.stopChecking()
+        // The guardian may close this session if zklock dies.
         case .session(let text): crashRelease.session = SessionRecord(text: text)
         // zklock has released the previous term's lock, so that term's command no longer counts once it has ended.
-        case .waiting: crashRelease.hasStartedCommand = child != nil
+        case .waiting: crashRelease.hasStartedCommand = hasCommand
         case .start(let start):
-            guard child == nil else { return }
+            guard !hasCommand else { return }
             limitMonitor.stopChecking()
             stop = StopPlan(deadline: start.deadline, killAfter: start.killAfter, margin: start.margin)
             self.start = start
@@ -148,20 +150,22 @@ struct Guardian {
             kill(-child, SIGCONT)
         case .stop:
             // If the command has just exited by itself, there is nothing left to stop.
-            if start != nil { cancelStart() } else if child != nil { beginStop(overdue: false) }
+            if isAboutToStart { cancelStart() } else if hasCommand { beginStop(overdue: false) }
         case .resign:
-            guard start != nil || child != nil else { return }
+            guard isAboutToStart || hasCommand else { return }
             isResigning = true
             notify(.resigning)
             forward(start?.stopSignal ?? stopSignal)
         }
     }
 
+    private var isAboutToStart: Bool { start != nil }
+    /// Whether a command has been started, and its end has not been reported yet.
+    var hasCommand: Bool { child != nil }
     private var hasCommandExited: Bool { status != nil }
 
     /// Forwards a signal to the command or, after its exit, to the processes that `--wait-for-all` waits for.
     private mutating func forward(_ number: Int32) {
-        let isAboutToStart = start != nil
         if isAboutToStart {
             pendingSignals.append(number)
         } else if let child, !hasCommandExited {
@@ -202,7 +206,9 @@ struct Guardian {
         notify(.notStarted)
     }
 
+    /// Launches the command, and reports the result to zklock.
     private mutating func begin(_ start: GuardianRequest.Start) {
+        // From now on, a crash of zklock releases the lock early only with `--release-after-crash`.
         crashRelease.hasStartedCommand = true
         stopSignal = start.stopSignal
         waitsForAll = start.waitsForAll
@@ -215,6 +221,8 @@ struct Guardian {
         let takesTerminal = start.takesTerminal && terminal?.isJobInForeground == true
         let process = ChildProcess(
             arguments: command, mask: originalMask, terminal: takesTerminal ? terminal?.descriptor : nil)
+        // The terminal sends Ctrl-C only to its foreground group, so a process in the command's group reports it to
+        // zklock.
         if start.reportsTerminalSignals, terminal != nil { signalMonitor = TerminalSignalMonitor(reportingTo: socket) }
         switch process.start() {
         case .success(let pid):
@@ -240,7 +248,7 @@ struct Guardian {
     /// Reaps exited children, which include the command and any orphans reparented to the guardian. Also
     /// handles a suspension of the command.
     private mutating func reap() {
-        while child != nil {
+        while hasCommand {
             var status: Int32 = 0
             let pid = waitpid(-1, &status, WNOHANG | WUNTRACED)
             guard pid > 0 else { return }
@@ -249,6 +257,7 @@ struct Guardian {
                 continue
             }
             if pid == signalMonitor?.pid { signalMonitor = nil }
+            // A failure can show that a forwarded signal has ended the work that `--wait-for-all` waits for.
             backgroundWork.processExited(WaitStatus(status))
             if pid == child { self.status = status }
         }
@@ -274,16 +283,26 @@ struct Guardian {
         notify(.suspended(signal))
     }
 
-    /// Handles any processes that remain after the command has exited. If the command exited by itself, they are
-    /// assumed to be intentional and are waited for only with `--wait-for-all`. If it was killed or has stepped down,
-    /// they are stopped, because they would otherwise keep working after the next holder has started.
+    /// Handles any processes that remain after the command has exited.
     private mutating func ended(_ status: Int32) {
         guard hasDescendants() else { return finish(status, left: 0) }
-        if WaitStatus(status).endedBy != nil { return stopAll() }
-        guard waitsForAll else {
-            if isResigning { stopAll() } else { finish(status, left: 0) }
-            return
+        let wasKilled = WaitStatus(status).endedBy != nil
+        if wasKilled {
+            // The processes would otherwise keep working after the next holder has started.
+            stopAll()
+        } else if waitsForAll {
+            // This also applies to a leader that has stepped down, because it keeps the lock until they have exited.
+            beginWaitingForDescendants()
+        } else if isResigning {
+            // The processes would otherwise keep working in the next leader's term.
+            stopAll()
+        } else {
+            // The command has exited by itself, so assume that it has left them running on purpose.
+            finish(status, left: 0)
         }
+    }
+
+    private mutating func beginWaitingForDescendants() {
         // This method runs again each time one of the remaining processes exits.
         guard !isWaitingForDescendants else { return }
         isWaitingForDescendants = true
@@ -293,9 +312,12 @@ struct Guardian {
     }
 
     /// Reports the command's exit and resets the state, so that the command can be started again under a new lease.
+    ///
+    /// - Parameter left: The number of processes that could not be killed.
     mutating func finish(_ status: Int32, left: Int) {
         takeTerminalBack()
-        // A status above 128 is how shells report termination by a signal.
+        // A command that was stopped or killed may not have restored the terminal's settings. A status above 128 is how
+        // shells report termination by a signal.
         if stop.hasBegun || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
         if let signal = backgroundWork.interruption { notify(.backgroundWorkInterrupted(signal)) }
         notify(.ended(status: status, stopped: isLost, left: left, hadTerminal: endedWithTerminal))

@@ -30,6 +30,8 @@ struct ProcessLimitMonitor {
     mutating func stopChecking() { due = nil }
 
     /// Tries a test fork if one is due, and terminates zklock after two consecutive failures.
+    ///
+    /// At the process limit, zklock would silently wait for a thread, and has none left to report that.
     mutating func check() {
         guard let due, BootTime.now >= due else { return }
         self.due = BootTime.now + Self.interval
