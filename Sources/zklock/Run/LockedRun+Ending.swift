@@ -88,17 +88,22 @@ extension LockedRun {
 
     /// Waits until the run's znodes are deleted, and reports if they remain.
     ///
-    /// - Parameter earlyDeadline: When to stop waiting if zklock does not hold the lock, or has received a signal.
+    /// - Parameter earlyDeadline: When to stop waiting if zklock does not hold the lock, or the run is interrupted.
+    /// - Returns: `ending`, unless SIGINT has interrupted the release.
     private mutating func release(
         _ client: ZooKeeperClient, _ ending: RunOutcome, earlyDeadline: ContinuousClock.Instant
     ) async -> RunOutcome {
         func limitWait() {
             TimerThread.shared.schedule(at: earlyDeadline) { [continuation] in continuation.yield(.releaseEnded) }
         }
-        // Any stop other than a requested one means that the lock was lost or in doubt, even if the lease is valid.
-        let wasStoppedByFailure = stopReason != nil && earlyEnd == nil
+        // Unless `--max-hold` or an operator requested it, a stop means that the lock was lost or in doubt, or that the
+        // guardian was killed. The lock then does not count as held, even if the lease is valid.
+        let wasStopped = stopReason != nil
+        let wasStopRequested = earlyEnd != nil
+        let wasStoppedByFailure = wasStopped && !wasStopRequested
         let isHeld = lease?.isHeld == true && !wasStoppedByFailure
-        if !isHeld || interruption != nil || isInterruptedAtTerminal { limitWait() }
+        if !isHeld || wasAskedToExit { limitWait() }
+        // SIGINT can also have killed the command without zklock's knowledge, in which case only the outcome shows it.
         if case .interrupted = ending { limitWait() }
         var endingIfNodesRemain = ending
         Task { [lease, continuation] in
@@ -113,6 +118,8 @@ extension LockedRun {
             case .acquired(let lease): Task { await lease.release() }
             case .signal(let number) where Self.nonFatalSignals.contains(number): _ = await signalWithoutCommand(number)
             case .signal(let number):
+                // The run has already ended, so a signal does not change its status. With SIGINT, however, the user
+                // means to interrupt the whole script, which stops only if zklock terminates by that signal.
                 if number == SIGINT, case .exit = ending { endingIfNodesRemain = RunOutcome(signal: number) }
                 limitWait()
             default: break

@@ -65,11 +65,15 @@ extension LockedRun {
         }
     }
 
+    /// Starts the command of a `--once-per` run, if the job's record now shows that this attempt has begun.
+    ///
+    /// - Returns: The outcome if the command cannot start, or `nil` to continue.
     mutating func handleAttempt(_ result: Result<JobAttempt, any Error>, _ lease: Lease) async -> RunOutcome? {
         isBeginningAttempt = false
         switch result {
         case .success(let attempt):
             self.attempt = attempt
+            // If the lock was lost in the meantime, end as if the guardian had declined to start the command.
             guard lease.isHeld else { return await handleGuardianReport(.notStarted) }
             report(attempt.outcome)
             await startCommand(lease)
@@ -88,7 +92,9 @@ extension LockedRun {
         var ending = ending
         if ending == .exit(0), !attempt.lease.isHeld {
             stopReason = "lost the lock before the completion could be recorded"
-            if backgroundInterruption == nil { reportMissingCompletion("the lock was lost") }
+            // If a signal has ended the command's background processes, that failure has already been reported.
+            let hasSucceeded = backgroundInterruption == nil
+            if hasSucceeded { reportMissingCompletion("the lock was lost") }
             ending = RunOutcome(.lost)
         }
         let failure: String? =

@@ -69,6 +69,7 @@ extension LockedRun {
         case .suspended: reporter.detail("lost the connection")
         case .restored: reporter.detail("reconnected")
         case .lost(let reason):
+            // An outcome is pending while `--hold-for` keeps the lock after the command's exit, so nothing has to stop.
             if let pendingOutcome {
                 reporter.error("\(plan.path): " + explaining("lost the lock (\(reason)) before --hold-for elapsed"))
                 return pendingOutcome
@@ -76,6 +77,7 @@ extension LockedRun {
             loss = loss ?? reason
             guardian.send(.stop)
             scheduleFallbackKill(isLeaseExpired: reason == .leaseExpired)
+        // zklock enforces `--max-hold` itself, and sets no `maximumHold` that would cause this event.
         case .holdEnds: break
         case .revocationRequested(let request): return handleRevocation(request)
         }
@@ -170,8 +172,10 @@ extension LockedRun {
         let isOwnSignal = interruption == SIGINT || (isStopping && plan.stopSignal.number == SIGINT)
         let mayBeFromTerminal = isInterruptedAtTerminal || !isOwnSignal
         let ending = RunOutcome(status, hadTerminal: hadTerminal && mayBeFromTerminal)
-        let isInterrupted = interruption != nil || isInterruptedAtTerminal || ending == .interrupted(signalsJob: true)
-        // After stepping down on request, rejoin the election just as after a loss.
+        let wasKilledByCtrlC = ending == .interrupted(signalsJob: true)
+        let isInterrupted = wasAskedToExit || wasKilledByCtrlC
+        // Rejoin the election if the command was stopped after a loss or has stepped down on request. A new term must
+        // not start while processes of this one remain.
         if plan.isElection, isStopping, !isInterrupted, survivors == 0 {
             rejoinElection()
             return nil

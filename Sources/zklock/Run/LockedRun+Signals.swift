@@ -41,6 +41,7 @@ extension LockedRun {
         if isHoldingAfterExit {
             let ending = handleSignalAfterExit(number)
             if let ending { return ending }
+            // The signal does not end `--hold-for`, but may still have to suspend or resume zklock below.
         }
         let hasCommand = hasRequestedStart && !isHoldingAfterExit
         guard hasCommand else { return await signalWithoutCommand(number) }

@@ -29,12 +29,14 @@ extension LockedRun {
     /// Connects and acquires the lock in a separate task, which a signal can cancel.
     mutating func wait() {
         var plan = plan
+        // The guardian needs each session's record, so that it can close the session if zklock dies.
         plan.configuration.onNewSession = { [guardian] in guardian.send(.session($0.text)) }
         waiter = Task { [plan, guardian, continuation, client, lease, waitStart] in
             do {
                 // Release the previous term's lease first. Its znode may still exist and would block the new one.
                 await lease?.release()
-                if lease != nil { guardian.send(.waiting) }
+                let isRejoiningElection = lease != nil
+                if isRejoiningElection { guardian.send(.waiting) }
                 let client =
                     if let client { client } else {
                         try await ZooKeeperClient.connect(plan.configuration, makeTransport: nil) {
@@ -42,6 +44,7 @@ extension LockedRun {
                         }
                     }
                 continuation.yield(.connected(client))
+                // A `--once-per` run needs no lock if the job's state already shows that its command must not start.
                 if let skip = await plan.skip(client) {
                     continuation.yield(.periodSkipped(skip))
                     return

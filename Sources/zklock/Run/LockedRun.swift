@@ -103,6 +103,8 @@ struct LockedRun {
 
     /// Whether the command has exited, and the lock is held only for `--hold-for`.
     var isHoldingAfterExit: Bool { pendingOutcome != nil }
+    /// Whether a termination signal has reached zklock, or the terminal has sent one to the command instead.
+    var wasAskedToExit: Bool { interruption != nil || isInterruptedAtTerminal }
     /// Whether the run has got far enough to ask the guardian to start the command.
     var hasRequestedStart: Bool { lease != nil && !isBeginningAttempt }
 

@@ -20,25 +20,25 @@ struct NestedQueue {
     ///
     /// - Parameter session: The contender's session. If it has no entry in the queue, all entries count as ahead of it.
     func blocks(_ claim: Claim, of session: Int64?) -> Bool {
-        var held: [Claim] = []
+        var heldByEnclosingRuns: [Claim] = []
         var reserved = 0
         func conflicts(_ claim: Claim) -> Bool {
-            guard !held.isEmpty else { return false }
+            guard !heldByEnclosingRuns.isEmpty else { return false }
             switch claim {
             case .exclusive, .write: return true
-            case .read: return held.contains { $0 != .read }
+            case .read: return heldByEnclosingRuns.contains { $0 != .read }
             case .permits(let count):
                 // If the path is not a semaphore, the acquire call fails with its own error.
                 guard let permits = snapshot.permits else { return false }
-                return held.reduce(reserved + count) { $0 + Self.permits(of: $1) } > permits
+                return heldByEnclosingRuns.reduce(reserved + count) { $0 + Self.permits(of: $1) } > permits
             }
         }
         for entry in snapshot.entries {
-            // A hidden entry has no session either, but only because the server does not show it.
+            // The session is also 0 if the server hides a znode's `Stat`, because the client may not read that znode.
             let isPersistent = entry.session == 0 && !entry.isHidden
             if enclosing.contains(entry.node.name) {
-                held.append(entry.claim)
-            } else if isPersistent, held.isEmpty {
+                heldByEnclosingRuns.append(entry.claim)
+            } else if isPersistent, heldByEnclosingRuns.isEmpty {
                 // While the permit count is being reduced, persistent znodes at the head of the queue reserve permits.
                 reserved += Self.permits(of: entry.claim)
             } else if entry.session == session {

@@ -26,7 +26,7 @@ struct RunSchedule {
         }
     }
 
-    /// Returns the firing for the period that contains `time`.
+    /// Describes one start of the job, by a scheduler such as cron or by a user, for the period that contains `time`.
     ///
     /// - Parameter requester: The user who has named that time, or `nil` if it is the current one.
     func firing(at time: Int64, requester: String?) -> Firing {
@@ -34,10 +34,12 @@ struct RunSchedule {
         let times = firing.period.times
         let previous = period(containing: times.lowerBound - 1000)
         let next = period(containing: times.upperBound)
+        // The adjacent periods can reveal that the job last ran with another schedule.
         firing.surroundings = previous.times.lowerBound..<next.times.upperBound
         firing.time = requester == nil ? time : nil
         firing.requester = requester
-        // Some versions of cron fire in this zone, and others only pass the variable on.
+        // Some versions of cron fire in this zone, and others only pass the variable on. A zone that gives other
+        // periods is therefore only recorded for a warning.
         if zone == nil, let name = Environment["CRON_TZ"],
             RunSchedule(interval: interval, zone: name).period(containing: time).times != times
         {
