@@ -18,7 +18,8 @@ extension CClientTransport {
         // arrived counts as on time.
         defer { if isAlarmDue { runPolicy() } }
         if client.isThreaded {
-            // This build does its own I/O, which leaves only its events to deliver.
+            // This build reads and writes on its own thread. The event loop still completes new TCP connections, passes
+            // on the requests that were held back, and delivers the events.
             if let session = collectPostedEvents(source) { deliver(session) }
             return true
         }

@@ -54,7 +54,8 @@ extension Session {
     /// Repeats a quorum write until the session's lease is long enough to grant a lock.
     ///
     /// If the servers respond but the time runs out, it reports the short lease, or throttling if a write was throttled
-    /// and none has succeeded since. In an outage, or if the first write times out, it returns that write's timeout.
+    /// and none has succeeded since. If the first write times out, or a later one does so during an outage, it returns
+    /// that write's timeout instead.
     fileprivate func commitUntilLeaseIsValid(by deadline: ContinuousClock.Instant) async -> Result<Void, RequestFailure>
     {
         // The first commit may have been in flight during a pause, so repeat it immediately.

@@ -40,8 +40,8 @@ struct TimerHeap<Value> {
 
     @discardableResult
     mutating func remove(_ key: Key) -> Value? {
-        // Another timer may be using the slot. A slot's generation repeats after 2^24 uses, so only the number
-        // distinguishes an old key from a current one.
+        // If the timer has already fired or been removed, another one may be using its slot. The slot's generation
+        // normally shows that, but it repeats after 2^24 uses, so compare the number too.
         let value: Value?
         if values[key.slot]?.number == key.number {
             value = values.remove(key.slot)?.value

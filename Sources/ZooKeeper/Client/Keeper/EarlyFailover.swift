@@ -78,7 +78,8 @@ final class EarlyFailover: Sendable {
     ///
     /// - Parameters:
     ///   - number: Identifies this probe, so that its results are ignored once the policy has closed it.
-    ///   - limit: How long each server has to respond.
+    ///   - limit: How long each server should have to respond. It is halved if there is only one address, and the
+    ///     result is kept within the bounds of ``ConnectionPolicy/baseLimit``.
     ///   - suspect: The server of a probe that has failed during the same silence, which is tried last.
     private func openProbe(_ number: Int, limit: Duration, avoiding suspect: ServerTarget?) {
         let network = client.currentSession?.transport.network

@@ -212,7 +212,8 @@ final class SessionKeeper: Sendable {
     /// Passes an event of the session of `attempt` to the lifecycle, and to the other parts that depend on it.
     private func sessionChanged(_ session: Session, _ event: Session.Event, attempt: Int) {
         if case .shuttingDown = event { return }
-        // The probe checks whether the servers reject a disconnected session permanently, so any other event ends it.
+        // The probe checks whether the servers reject a disconnected session permanently, so stop it when the session
+        // connects or ends.
         if event != .suspended { rejectionProbe.stop() }
         if case .ended = event {
             // The next session continues to measure how long the servers have been silent.

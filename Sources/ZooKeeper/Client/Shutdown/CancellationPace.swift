@@ -16,8 +16,8 @@ struct CancellationPace {
     /// Returns how many threads to add, so that the last job begins within a quarter of the stop margin if possible.
     ///
     /// A job typically cancels a lock's body, which runs the application's cancellation handlers. The stop margin is
-    /// the time that is left to stop the bodies before their lease expires. The rest of it is for the bodies, and for
-    /// more threads in case the last handlers are the slow ones.
+    /// the time that is left to stop the bodies before their lease expires. Its other three quarters are for the
+    /// bodies, and for more threads in case the last handlers are the slow ones.
     ///
     /// - Parameters:
     ///   - interval: The length of the current interval.

@@ -47,8 +47,9 @@ struct FailoverPolicy: Sendable {
     /// Decides whether the session leaves a server that has stopped responding. It moves to another connection only
     /// after a *probe*, a temporary session, has committed twice during the same silence.
     ///
-    /// - Parameter silence: The current period without a response, or `nil` if no request is waiting for one or the
-    ///   session should wait it out. Its `step` is 1/4 of the time that is available for the move.
+    /// - Parameter silence: The current period without a response, or `nil` if no request is waiting for one, the
+    ///   session is not connected, or it should wait the silence out. Its `step` is 1/4 of the time that is available
+    ///   for the move.
     mutating func nextAction(at now: Uptime, during silence: Session.Silence?) -> Action {
         if case .idle = phase {
             guard let silence else { return .wait(until: nil) }

@@ -65,7 +65,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         /// How much faster the server's clock may run than the client's, as a fraction.
         package var drift = 0.001
         /// The servers' tick time, if known. If `nil`, the session timeout is assumed to be two ticks, the minimum that
-        /// servers allow.
+        /// servers allow by default.
         package var tick: Duration?
 
         package init() {}
@@ -157,8 +157,9 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
 
     /// Records a new connection. `timeout` is the session timeout that was negotiated for it.
     package mutating func connected(timeout: Duration) {
-        // A handshake renews the session, so the lease can count from the *floor*, the latest instant that is known to
-        // precede it. The last request on the previous connection also precedes it, and so can raise the floor.
+        // The *floor* is the latest instant that is known to precede this handshake. A handshake renews the session, so
+        // the lease can count from the floor once a quorum write has succeeded on this connection. The last request on
+        // the previous connection also precedes the handshake, so it can raise the floor.
         let last = activities.last?.start
         floor = later(later(floor, lastSeenDisconnected), last)
         intervals = Intervals(timeout, configuration, injectedBugs)
