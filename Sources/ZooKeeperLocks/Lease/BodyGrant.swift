@@ -14,7 +14,7 @@ private struct Unavailable: Error {}
 
 extension ZooKeeperClient {
     /// Acquires a lock and runs `body` under it. If the body does not start in time, the client releases the lock, and
-    /// this method waits for another.
+    /// this method waits for it again.
     ///
     /// It is inlined, because each waiting call would keep its async frame.
     @inline(__always) func run<Grant: BodyGrant, R>(

@@ -27,7 +27,8 @@ extension HeldResource {
     /// Starts the time within which a task must take over a new grant by calling ``collect()``. Otherwise the client
     /// *returns* the grant by releasing it, because its threads keep the session alive even if all tasks hang.
     ///
-    /// The time is the session timeout, or much shorter if the task of an earlier returned grant still seems to hang.
+    /// The time is the session timeout. It is much shorter while the task of a returned grant still seems to hang, but
+    /// only for a call that has not run since a grant last used up the whole session timeout.
     ///
     /// - Parameter start: When the call's task was last known to run, or `nil` if it is running now.
     @inline(__always) func awaitCollection(in session: Session, callSince start: @autoclosure () -> Uptime? = nil) {
@@ -52,8 +53,9 @@ extension HeldResource {
     /// Restarts that time, because the call's task is running and about to wait for the servers.
     func postponeCollection() { withHoldState { $0.lastRequest = .now } }
 
-    /// Passes the grant to the task that waited for it, and returns `false` if the client has already released it. If
-    /// the call has a body, the time limit still applies, because only the start of that body collects the grant.
+    /// Passes the grant to the task that waited for it, and returns `false` if the client has released it because that
+    /// task did not run in time. If the call has a body, the time limit still applies, because only the start of that
+    /// body collects the grant.
     func receive(for collector: CallPlan.Collector?) -> Bool {
         let bodyWillCollect = collector == .body && !isReturned
         if bodyWillCollect { return true }

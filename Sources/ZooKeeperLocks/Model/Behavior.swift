@@ -132,8 +132,8 @@ struct Behavior {
         let isStopped = wasCancelled && isCallerStopping
         // A cancellation must not hide the loss of a nested lock.
         let countsAsCancellation = isStopped && (error as? LockError)?.category != .lost
-        // With neither, the caller gets the body's error, although `untyped` may turn one that reports a cancellation
-        // or a shutdown into `CancellationError`.
+        // Unless this lock was lost or the error counts as a cancellation, the caller gets the body's error. However,
+        // `untyped` may turn one that reports a cancellation or a shutdown into `CancellationError`.
         guard loss != nil || countsAsCancellation else { return untyped(error) }
         // The caller will not see the body's error, so log it unless it only repeats the cancellation or the loss.
         let repeatsLoss = loss != nil && error as? LockError == loss

@@ -110,7 +110,7 @@ struct ProtocolMachine: Sendable {
         // Credentials without a response wait for the next connection. Those without an ID only repeat one that a
         // server has accepted, and that connection adds them again by itself.
         presented.removeAll { $0.id == nil }
-        // These requests were held back until earlier ones had completed, so no server has seen them.
+        // These requests are still waiting for earlier ones to complete, so no server has seen them.
         for (request, id) in sendOrder.removeAll() {
             // The session submits a credential only once, so keep it for the next connection instead of failing it.
             if case .authenticate(let credential) = request {

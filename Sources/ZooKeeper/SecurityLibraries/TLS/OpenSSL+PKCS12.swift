@@ -19,8 +19,8 @@ extension OpenSSL {
             throw file.failure(
                 "it is a PKCS #12 store, which needs the correct password and, if it is encrypted, a MAC")
         }
-        // The password is correct, so try the older algorithms. They are enabled only for the current thread, so
-        // connections never use them.
+        // The configured or the empty password is correct, so try the older algorithms. They are enabled only for the
+        // current thread, so connections never use them.
         let previous = self.OSSL_LIB_CTX_set0_default?(makeLegacyContext())
         defer { _ = self.OSSL_LIB_CTX_set0_default?(previous) }
         self.ERR_clear_error()

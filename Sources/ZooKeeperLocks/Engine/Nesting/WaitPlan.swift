@@ -124,7 +124,7 @@ struct WaitPlan: Sendable {
     }
 
     /// Sets the call's deadline, and gives it one of the client's `maximumWaitingCalls` places unless it already has
-    /// one.
+    /// one or needs none. Nested and long-running calls need none, nor by default do calls without a timeout.
     ///
     /// - Throws: An error if the client has too many waiting calls.
     @inline(never) mutating func begin(_ call: CallPlan, in lockQueue: LockQueue, paths: [NodePath]? = nil)
