@@ -48,8 +48,8 @@ extension AdmissionQueue {
         }
         let isTurnOfRotation = lines.turn % 16 == 15
         if isTurnOfRotation, removedRule != .rotation, let head = headOfRotation() { heads.insert(head, at: 0) }
-        // The `shortage` is a call whose znodes did not fit into `maximumEphemeralBytes`. It gets the first chance to
-        // use any bytes that have become free.
+        // The `shortage` is a call whose znodes would have taken the session too close to `maximumEphemeralBytes`. It
+        // gets the first chance to use any bytes that have become free.
         if let shortage { heads.insert(shortage.place, at: 0) }
         return heads
     }

@@ -28,9 +28,9 @@ extension AdmissionQueue {
         var ahead = call.contendersAhead
         if call.stage == .queued {
             let lock = call.awaitedLock.flatMap { locks[$0] }
-            // The `shortage` is a queued call that lacks *room*: its znodes do not fit into `maximumEphemeralBytes`.
-            // While there is one, a single waiter can be enough to keep a call here, so the lock is the cause only if
-            // it has more.
+            // The `shortage` is a queued call that lacks *room*: its znodes would take the session too close to
+            // `maximumEphemeralBytes`. While there is one, a single waiter can be enough to keep a call here, so the
+            // lock is the cause only if it has more.
             if let lock, shortage == nil || lock.waiters > 1 {
                 // Readers and requests for permits also wait for a long queue of contenders that do not block them.
                 let isBusy = call.demand.kind == .exclusive || max(ahead, contenders(aheadOf: call)) > 0

@@ -56,8 +56,8 @@ extension AdmissionQueue {
         // many already, or if this call would pass a queued one whose znodes do not fit (the `shortage`).
         let waitersTakeHalfOfLimit = waitingBytes >= limit / 2
         if waitersTakeHalfOfLimit || overtakesShortage(call) { return true }
-        // Every entry lists its queue, so calls stay out of a long one. They are woken when half of its waiters have
-        // left, and so refill it in batches.
+        // Every entry lists its queue, so a call can choose to stay out of a long one that is known to be contended.
+        // Such calls are woken when fewer than half of `longQueueLength` waiters remain, and so refill it in batches.
         if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.isKnownToBeContended { return true }
         // Eight waiters keep a lock in use. More would only lengthen every listing, and then expire in the queue,
         // unless they have at least twice the timeout of the call that has expired there.

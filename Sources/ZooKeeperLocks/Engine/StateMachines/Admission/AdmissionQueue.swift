@@ -126,8 +126,8 @@ struct AdmissionQueue<Waiter> {
             guard var call = calls[ticket], let waiter = call.waiter else { continue }
             switch obstacle(for: call, conditions) {
             case .noRoom where call.demand.waits:
-                // The call's znodes do not fit into `maximumEphemeralBytes` yet. The first such call becomes the
-                // `shortage`, which limits how far the later ones may pass it.
+                // The call's znodes would take the session too close to `maximumEphemeralBytes`. The first such call
+                // becomes the `shortage`, which limits how far the later ones may pass it.
                 if shortage == nil { shortage = shortage(of: call, at: place) }
                 continue
             case .noRoom:

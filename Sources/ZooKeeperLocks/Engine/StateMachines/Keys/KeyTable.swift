@@ -115,8 +115,8 @@ struct KeyTable: Sendable {
         keys[id.index].contenders += 1
         if key.contenders > 0 { return (id, true) }
         // An unused path still exists unless this session is deleting it, or another session that uses the key has done
-        // so. The latter is unlikely if the key has had waiters, because its path is then kept for a while. That no
-        // longer counts once an entry has found the path deleted.
+        // so. The latter is unlikely if the key has had waiters, because its path is then kept for a while. This does
+        // not apply if the session's last entry found the path deleted.
         let hasHadWaiters = key.keptUntil != nil
         let isKept = hasHadWaiters && !key.foundNewPath
         return (id, key.cleanupsInFlight == 0 && (isKept || !contended.contains(path)))
@@ -185,7 +185,7 @@ struct KeyTable: Sendable {
         for id in unused {
             keys[id.index].isListedAsUnused = false
             guard keys[id.index].contenders == 0 else { continue }
-            // The path of a key that has recently had waiters is left to a later cleanup.
+            // If a key has had waiters and was used recently, its path is left to a later cleanup.
             if let now, let end = keys[id.index].keptUntil, now < end, kept.count < Self.maximumKeptPaths {
                 keys[id.index].isListedAsUnused = true
                 kept.append(id)

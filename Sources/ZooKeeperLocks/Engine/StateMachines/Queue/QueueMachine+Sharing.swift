@@ -55,7 +55,7 @@ extension QueueMachine {
     /// are free.
     ///
     /// Any listing that contains the contender's znode can show that, because no contender can join ahead of it. A
-    /// listing that does not show it is ignored, because it may predate the znode or a watch.
+    /// listing that does not show the permits to be free is ignored, because it may predate the znode or a watch.
     mutating func listingShared(_ queue: QueueListing) {
         let own: OwnNode? =
             switch phase {

@@ -251,8 +251,8 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         actions.append(.grant(waiter, turn))
     }
 
-    /// Begins a turn. If other processes are waiting or expected, it counts towards the limit of `maxConsecutive`
-    /// turns.
+    /// Begins a turn. It counts towards the limit of `maxConsecutive` turns if other processes are waiting or expected,
+    /// and also while the queue has not been listed, in which case `turnsOnNode` is the count.
     private mutating func begin(_ entry: Int, _ czxid: Int64) -> Turn {
         if !injectedBugs.reusesFencingToken || lastTurn == 0 { lastTurn += 1 }
         switch contention {
