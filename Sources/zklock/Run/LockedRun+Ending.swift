@@ -118,8 +118,8 @@ extension LockedRun {
             case .acquired(let lease): Task { await lease.release() }
             case .signal(let number) where Self.nonFatalSignals.contains(number): _ = await signalWithoutCommand(number)
             case .signal(let number):
-                // The run has already ended, so a signal does not change its status. With SIGINT, however, the user
-                // means to interrupt the whole script, which stops only if zklock terminates by that signal.
+                // The run has already ended, so a signal normally only shortens the wait. If the release then fails
+                // after SIGINT, zklock terminates by that signal, because only that stops the script that started it.
                 if number == SIGINT, case .exit = ending { endingIfNodesRemain = RunOutcome(signal: number) }
                 limitWait()
             default: break

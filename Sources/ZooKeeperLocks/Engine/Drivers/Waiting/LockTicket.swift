@@ -53,8 +53,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
     /// Saves most calls the mutex when they read ``firstAttempt``.
     private let hasFirstAttempt: Atomic<Bool> = Atomic(false)
 
-    /// - Parameter previous: The call's first attempt, if this is the second. The call has then left a crowded queue
-    ///   early, and its wait counts from the start of that attempt; see ``CancellationHistory``.
+    /// - Parameter previous: The call's first attempt, if this is the second. That attempt has timed out early in a
+    ///   crowded queue, or the client has released its grant because the task did not collect it in time. The wait
+    ///   counts from the start of that attempt; see ``CancellationHistory``.
     init(
         _ lockQueue: LockQueue, queues: Queues? = nil, _ plan: consuming WaitPlan, observed: ObservedWait? = nil,
         after previous: AdmissionDemand.Timeout? = nil, onPosition: (@Sendable (QueuePosition) -> Void)?
