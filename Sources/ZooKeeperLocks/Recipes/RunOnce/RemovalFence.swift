@@ -65,7 +65,7 @@ struct RemovalFence: Sendable {
         }
     }
 
-    /// Creates a fence that excludes other removals without the lock, whose znodes do not fit in a full quota.
+    /// Creates the fence of a removal that cannot acquire the lock, because a full quota has no room for its znodes.
     ///
     /// It raises the parent's version by writing the same data back, and then checks that the lock is free. Its deletes
     /// fail once another removal has raised that version again.

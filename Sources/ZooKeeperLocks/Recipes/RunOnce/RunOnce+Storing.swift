@@ -41,8 +41,8 @@ extension RunOnce {
         let run = RandomUUID.next()
         let record = makeRecord(kind, run: run)
         var connectionLosses = 0
-        // The transaction first creates and deletes a new znode as a placeholder, which keeps it visible after a faulty
-        // log replay; see `ReplayProtection`.
+        // If the result's znode does not exist yet, the transaction first creates and deletes a placeholder at its
+        // path. That keeps the result visible after a faulty log replay; see `ReplayProtection`.
         var usesPlaceholder = !snapshot.exists
         while true {
             let begin = ContinuousClock.now

@@ -251,7 +251,8 @@ struct JobRunner {
             if isBeforeEndOfBody { running?.cancel() }
         }
         var failure: String? = nil
-        // Whether the attempt failed because its instance is stopping, or because an operator's stop cancelled it.
+        // Whether the attempt threw an error while its instance was stopping or its task was cancelled. This stays
+        // `false` if the body returns normally after an operator's stop, although that attempt fails too.
         var isCancelled: Bool = false
         do {
             try lease.checkHeld()

@@ -134,7 +134,8 @@ final class PermitTransition: Sendable {
     /// Reserves the permits by which the `stored` total exceeds the new one, and remembers that reserve for later
     /// calls.
     ///
-    /// - Returns: `nil` if the path's total has changed in the meantime.
+    /// - Returns: `nil` if the path's total changes just after this method has checked it.
+    /// - Throws: `permitsDisagree` if that check finds a total other than `stored`.
     private func reserveExcess(
         _ stored: Int, _ queue: LockQueue, _ plan: CallPlan
     ) async throws(LockError) -> PermitReserve? {
