@@ -65,49 +65,52 @@ package struct SemaphoreTree: Sendable {
         let rootRecord = try root.appending(PermitChanges.nodeName)
         var isCreated = false
         if try await client.exists(root) == nil { isCreated = try await client.createIfMissing(root) }
-        // Reading the root's ACL fails if the servers hide part of it, so read it only to create a record.
-        var acl: [ACL]? = nil
-        if !contents.records.contains(rootRecord) { acl = try await client.inheritableACL(of: root) }
+        // Reading the root's ACL fails if the servers hide part of it, so read it only to create the root's record, and
+        // before any record has been changed.
+        var rootACL: [ACL]? = nil
+        if !contents.records.contains(rootRecord) { rootACL = try await client.inheritableACL(of: root) }
         let inherited = try await PermitChanges.inherited(by: root, client)
-        // The records further down take precedence, so they must agree. Writing them first ensures that they have all
-        // entries of their ancestors, even if this loop is interrupted. A record's path is longer than those of its
-        // ancestors.
-        let longestFirst = Set(contents.records + [rootRecord]).sorted { $0.string.utf8.count > $1.string.utf8.count }
-        for node in longestFirst {
-            do {
-                try await update(node, to: permits, replacing: previous, inherited: inherited, acl: acl)
-            } catch is MissingRecord {
-                // The record has been deleted since the search.
-                acl = try await client.inheritableACL(of: root)
-                try await update(node, to: permits, replacing: previous, inherited: inherited, acl: acl)
-            }
-        }
-        return isCreated
-    }
-
-    /// Adds a change to the record at `node`.
-    ///
-    /// - Parameters:
-    ///   - inherited: The entries with which a new record starts.
-    ///   - acl: The ACL of a new record. Without one, this method throws ``MissingRecord`` instead of creating a record.
-    private func update(
-        _ node: NodePath, to permits: Int, replacing previous: Set<Int>, inherited: PermitChanges, acl: [ACL]?
-    ) async throws {
-        let mayCreate = acl != nil
-        try await client.update(node, acl: acl ?? []) { data in
-            let isMissing = data == nil
-            if isMissing, !mayCreate { throw MissingRecord() }
-            let current: PermitChanges? = if let data { PermitChanges(data) } else { inherited }
-            guard var changes = current else {
-                throw ZooKeeperError(
-                    .invalidArgument, operation: "change", path: node,
-                    detail:
-                        "the znode contains unrecognized data and was not overwritten; upgrade this client, or delete it"
-                )
-            }
+        func changedRecord(at node: NodePath, _ data: [UInt8]?) throws -> [UInt8] {
+            var changes = inherited
+            if let data { changes = try Self.parse(data, of: node) }
             changes.record(permits, replacing: previous)
             return changes.data
         }
+        // The records further down take precedence, so they must agree. Writing them first ensures that they have all
+        // entries of their ancestors, even if this loop is interrupted. A record's path is longer than those of its
+        // ancestors.
+        let deeperRecords = contents.records.filter { $0 != rootRecord }
+        for node in deeperRecords.sorted(by: { $0.string.utf8.count > $1.string.utf8.count }) {
+            // If the record has been deleted since the search, that of an ancestor applies instead.
+            try await updateIfExists(node) { try changedRecord(at: node, $0) }
+        }
+        if rootACL == nil {
+            let exists = try await updateIfExists(rootRecord) { try changedRecord(at: rootRecord, $0) }
+            if !exists { rootACL = try await client.inheritableACL(of: root) }
+        }
+        if let rootACL { try await client.update(rootRecord, acl: rootACL) { try changedRecord(at: rootRecord, $0) } }
+        return isCreated
+    }
+
+    /// Replaces the data of a record. Returns `false`, and creates nothing, if the record does not exist.
+    @discardableResult
+    private func updateIfExists(_ node: NodePath, _ change: ([UInt8]) throws -> [UInt8]) async throws -> Bool {
+        do {
+            try await client.update(node) { data in
+                guard let data else { throw MissingRecord() }
+                return try change(data)
+            }
+            return true
+        } catch is MissingRecord {
+            return false
+        }
+    }
+
+    private static func parse(_ data: [UInt8], of node: NodePath) throws(ZooKeeperError) -> PermitChanges {
+        if let changes = PermitChanges(data) { return changes }
+        throw ZooKeeperError(
+            .invalidArgument, operation: "change", path: node,
+            detail: "the znode contains unrecognized data and was not overwritten; upgrade this client, or delete it")
     }
 }
 

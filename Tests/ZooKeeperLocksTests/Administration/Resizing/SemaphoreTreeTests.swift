@@ -112,19 +112,33 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: ["/t", "/t/eu"]) func recordDeletedAfterTheSearchGetsTheRootsACL(parent: String) async throws {
+    @Test func rootsRecordThatIsDeletedAfterTheSearchGetsTheRootsACL() async throws {
         var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "ann", password: "secret")]
         try await MemoryEnsemble().with(configuration) { client in
             try await client.create("/t", acl: [.creator])
-            try await change("/t/eu", to: 3, from: 7, client)
             try await change("/t", to: 3, from: 7, client)
             let tree = try SemaphoreTree(NodePath("/t"), client: client)
             let contents = try await tree.search()
-            let record = "\(parent)/\(SemaphoreTree.recordName)"
+            let record = "/t/\(SemaphoreTree.recordName)"
             try await client.delete(record)
             _ = try await tree.recordChange(to: 2, replacing: [3], in: contents)
             #expect(try await client.acl(of: record).acl == [.digest(user: "ann", password: "secret")])
+        }
+    }
+
+    @Test func subtreeThatIsDeletedAfterTheSearchIsNotRecreated() async throws {
+        try await MemoryEnsemble().with { client in
+            try await change("/t/eu", to: 3, from: 7, client)
+            let tree = try SemaphoreTree(NodePath("/t"), client: client)
+            let contents = try await tree.search()
+            try await client.delete("/t/eu/\(SemaphoreTree.recordName)")
+            try await client.delete("/t/eu")
+            _ = try await tree.recordChange(to: 2, replacing: [3], in: contents)
+            #expect(try await client.children("/t") == [SemaphoreTree.recordName])
+            let stored = try await client.semaphore("/t/eu/a", permits: 2, replacing: 3)
+                .withPermits { try await client.queue(of: $0.path).permits }
+            #expect(stored == 2)
         }
     }
 }
