@@ -114,7 +114,7 @@ package struct RequestFailure: Error, Hashable, Sendable {
             switch operation {
             case "create": requiringPermission("create", on: path?.parent).detail
             case "delete": requiringPermission("delete", on: path?.parent).detail
-            case "get", "children", "watch", "check": requiringPermission("read", on: path).detail
+            case "get", "exists", "children", "watch", "check": requiringPermission("read", on: path).detail
             case "set": requiringPermission("write", on: path).detail
             case "set ACL": requiringPermission("admin", on: path).detail
             case "get ACL": requiringPermission("read' or 'admin", on: path).detail
