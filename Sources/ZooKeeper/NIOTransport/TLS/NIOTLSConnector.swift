@@ -42,9 +42,12 @@ struct NIOTLSConnector: Sendable {
             configuration.cipherSuites += ":ECDHE-ECDSA-AES128-SHA256:ECDHE-RSA-AES128-SHA256"
             trust = try source.makeTrust(openSSL)
             // Unless the operating system verifies the chain, `trust` has the authorities, so swift-nio-ssl needs none.
+            // `source.system` has the system's authority files, and is `nil` where they are not read, as on macOS.
             let reliesOnOperatingSystem = source.authorities == nil && source.system == nil
             if !reliesOnOperatingSystem { configuration.trustRoots = .certificates([]) }
             if let file = source.certificate, let key = source.key {
+                // The closure supplies the authorities from which a missing chain is completed. Without them, the
+                // certificate is presented alone.
                 clientCertificate = try configuration.present(
                     file, keyFile: key, password: settings.keyPassword, openSSL: openSSL
                 ) { [trust] in

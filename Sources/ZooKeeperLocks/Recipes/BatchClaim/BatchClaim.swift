@@ -155,6 +155,7 @@ public struct BatchClaim: Sendable {
         let isFirstAttempt = plan.collector != nil
         let timeout = isFirstAttempt ? plan.timeout : plan.remainder(on: client).map { max($0, .seconds(1)) }
         let limit = try client.behavior.claimLimit(timeout, on: path)
+        // The limit is zero if the servers have already been silent for as long as this call may wait for a failover.
         guard limit > .zero else { throw .session(Timeout(path: path).silenceError("batch claim", of: client)) }
         // The call counts towards the client's `maximumWaitingCalls`.
         let place = try plan.takePlace(at: path, on: client, metrics: metrics, operation: "batch claim")

@@ -3,9 +3,11 @@ import _ZooKeeperMutex
 
 /// Applies the session's ``CancellationHistory`` to the calls of one queue, or of a multi-lock's `queues`.
 extension LockQueue {
-    /// Records that the current task's call was served or, in its queue or its body, cancelled. From these records, the
-    /// session predicts whether deadlines will cancel the next callers of a crowded lock.
+    /// Records that the current task's call has ended, and whether it was cancelled. From these records, the session
+    /// predicts whether deadlines will cancel the next callers of a crowded lock.
     @inline(never) func recordEnd(of wait: CancellationHistory.Wait, in queues: LockTicket.Queues? = nil) {
+        // The prediction is for calls that each need their own grant before a caller's deadline. A job or an election
+        // has no such deadline, and a waiter of `RunOnce` usually ends with another holder's result.
         guard client.behavior.anticipatesCancellations, !configuration.isLongRunning, !configuration.sharesResult else {
             return
         }

@@ -10,9 +10,11 @@ extension ZooKeeperClient {
         _ next: @escaping @Sendable (inout State) async throws(Failure) -> Element?
     ) async throws(Failure) -> Element? {
         guard behavior.endsSequencesAtShutdown else { return try await next(&cursor) }
+        // A sequence inside a running body is exempt from a shutdown, because that body may need it in order to finish.
         let exemption = ShutdownExemption(for: [path], on: self)
         if !isFirst, exemption.endsWait(on: self) { return nil }
 
+        // A shutdown ends the wait for the first element only if the servers stop responding.
         let mode: CallPlan.ShutdownMode = isFirst ? .whenSilent : .immediately
         let step = try? await CallPlan.endingAtShutdown(of: self, on: path, mode: mode, exemption: exemption) {
             [cursor] () async throws(LockError) -> (State, Result<Element?, Failure>) in
@@ -23,7 +25,8 @@ extension ZooKeeperClient {
         // The closure never throws, so there is always a step. A shutdown or a cancellation makes `next` return `nil`.
         guard let (advanced, result) = step else { return nil }
 
-        // The current value is delivered during a shutdown, unless the client closed before the wait noticed that.
+        // A shutdown may have begun during the wait. It discards a later element, but the first one only if the client
+        // has closed.
         let outlastsShutdown = isFirst && state != .closed
         if !outlastsShutdown, exemption.endsWait(on: self) { return nil }
         cursor = advanced

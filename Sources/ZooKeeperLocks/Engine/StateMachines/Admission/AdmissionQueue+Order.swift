@@ -67,21 +67,26 @@ extension AdmissionQueue {
 
     /// Puts a queued call in the *line* of the calls that wait in the client for `lock`, or else among the
     /// *candidates*, from which the next call to admit is chosen.
+    ///
+    /// - Parameter wakesNext: Whether the next call in the line that this one leaves becomes a candidate. Waking a call
+    ///   passes `false`, or it would wake the whole line.
     mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, wakesNext: Bool = true) {
         guard let call = calls[ticket] else { return }
         // Counting the move invalidates the earlier places of the call, so they need not be removed from their lines.
         calls.change(ticket) {
             $0.moves += 1
+            // A candidate remembers its previous line, so that it can wake the next call there when it is dequeued.
             $0.awaitedLock = lock ?? $0.awaitedLock
         }
         let place = Place(arrival: call.arrival, moves: call.moves + 1, group: call.group, ticket: ticket)
         if let lock {
             lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place)
         } else {
-            // A late call was sent to the back because it would probably expire. It stays out of the rotation among the
-            // parent paths, because that would let it pass older calls again.
+            // A late call was sent to the back because it would probably expire. The candidates of different parent
+            // paths normally take turns, which would let it pass older calls again.
             lines.addCandidate(place, parent: call.isLate ? nil : call.parentLine)
         }
+        // The record that this call lacks room for its znodes refers to its previous place, which is no longer valid.
         if shortage?.place.ticket == ticket { shortage = nil }
         // The call has left the line of its previous lock, so the next call in that line may be able to proceed.
         if wakesNext, let previous = call.awaitedLock, previous != lock { wake(previous) }

@@ -27,12 +27,15 @@ struct NumberPrediction: Sendable {
         for access: QueueAccess.Entry, queueCount: Int, areKeys: Bool, isPinned: Bool = false,
         takeNextNumber: (_ queue: Int) -> Int32?
     ) -> [ReplayProtection] {
+        // Only a direct entry has a transaction of its own for the placeholder. With `createsPathAhead`, a request that
+        // creates the path precedes that transaction.
         guard case .direct(let createsPathAhead) = access, !isPlaceholderDenied else { return [] }
         // Only the numbers of keys and of paths that may be new can be predicted.
         guard areKeys || isPinned || createsPathAhead || !newQueues.isEmpty else { return [] }
         return (0..<queueCount).map { queue in
             // The contender has just created this path, and no other child is known to have preceded its znode.
             if !isPinned, !isNumberZeroTaken, newQueues.contains(queue) { return .asFirstChild }
+            // Otherwise list the numbers that the znode is likely to get. A wrong guess only loses the protection.
             // If another contender has entered one of several new queues first, the others may still be unused.
             let mayBeNew = createsPathAhead || (queueCount > 1 && newQueues.contains(queue))
             var numbers: [Int32] = []

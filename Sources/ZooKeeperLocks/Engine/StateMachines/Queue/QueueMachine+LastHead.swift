@@ -54,8 +54,9 @@ extension QueueMachine {
         actions.append(.readParent(step: step))
     }
 
-    /// Makes up for the record of the last head that the predecessor's short hold has omitted, because the record's
-    /// modification time shows when this contender's long hold began.
+    /// Records the predecessor as the last head if its short hold has omitted that. ``QueueSnapshot/holdingSince``
+    /// reports the record's modification time as the start of this contender's long hold, and would otherwise be
+    /// unknown.
     mutating func recordPredecessorIfOmitted(after lastHead: ContenderName?) {
         guard lastHeadState.isLongHold else { return }
         lastHeadState.isLongHold = false
@@ -65,7 +66,7 @@ extension QueueMachine {
         // `holdingSince` is inferred from the record only for two exclusive contenders with consecutive numbers.
         let areBothExclusive = policy.claim == .exclusive && predecessor.claim == .exclusive
         let followsDirectly = predecessor.sequence.rawValue &+ 1 == SequenceNumber(ofName: own.name)?.rawValue
-        // A path's first contender has never waited, and so has omitted nothing.
+        // Only a holder that has waited ever writes the record, so a path's first contender has omitted nothing.
         let predecessorMayHaveWaited = predecessor.sequence.rawValue > 0
         guard areBothExclusive, followsDirectly, predecessorMayHaveWaited else { return }
 
