@@ -3,6 +3,7 @@ package struct CronExpression: Hashable, Sendable {
     /// The expression is stored in a znode. This is enough to list every value of every field.
     private static let maximumLength = 1000
     private static let monthLengths = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
+    private static let zoneAdvice = "put any time zone first, as in 'CRON_TZ=Europe/Berlin 0 6 * * *'"
     private static let macros = [
         "@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
         "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
@@ -30,13 +31,15 @@ package struct CronExpression: Hashable, Sendable {
         let text = words.dropFirst(zone == nil ? 0 : 1).joined(separator: " ")
         guard !text.hasPrefix("@") || Self.macros[text.lowercased()] != nil else {
             let known = Self.macros.keys.sorted().joined(separator: ", ")
-            throw CronError(message: "the cron expression '\(text)' is not supported; use five fields or \(known)")
+            var message = "the cron expression '\(text)' is not supported; use five fields or \(known)"
+            if text.contains(" ") { message += "; \(Self.zoneAdvice)" }
+            throw CronError(message: message)
         }
         let fields = (Self.macros[text.lowercased()] ?? text).split(separator: " ")
         guard fields.count == 5 else {
             let advice =
                 fields.count > 5
-                ? "omit seconds, the year and the command"
+                ? "omit seconds, the year and the command; \(Self.zoneAdvice)"
                 : "write * for a field that allows every value, and in a shell, put the expression in quotes"
             throw CronError(
                 message: "the cron expression must have 5 fields (minute, hour, day-of-month, month, day-of-week), "
