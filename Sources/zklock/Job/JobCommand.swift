@@ -91,11 +91,14 @@ struct JobPauseCommand: AsyncParsableCommand {
             try await control.pause(reason: reason, by: user.name)
             return try await control.status()
         }
-        job.report(
-            "paused"
-                + (status?.runs.first?.outcome == .running
-                    ? "; the run in progress continues, unless you use zklock job stop" : ""))
-        if status?.hasOlderInstance == true {
+        guard let status, status.pause != nil else {
+            return job.report(
+                "warning: the job is not paused, because another client has resumed or removed it in the meantime; "
+                    + "check it with zklock job show, and pause it again if necessary")
+        }
+        let isRunning = status.runs.first?.outcome == .running
+        job.report("paused" + (isRunning ? "; the run in progress continues, unless you use zklock job stop" : ""))
+        if status.hasOlderInstance {
             job.report("warning: the latest run was made by version 0.3.0, which ignores the pause")
         }
     }
