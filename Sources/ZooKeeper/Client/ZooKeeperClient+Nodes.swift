@@ -137,6 +137,9 @@ extension ZooKeeperClient {
 
     /// Executes the operations of `transaction` atomically and in order. If one operation fails, none is applied.
     ///
+    /// A transaction of more than 1,000,000 bytes is not sent, and throws `dataTooLarge` instead; see
+    /// <doc:Znodes#Transactions>.
+    ///
     /// - Returns: The result of each operation.
     /// - Throws: A ``ZooKeeperError`` whose `failedOperation` is the index of the operation that failed and whose code
     ///   gives the reason. The code is `tooManyEphemeralNodes` if the session has no room for the ephemeral znodes.
