@@ -100,6 +100,15 @@ import ZooKeeperTestKit
         await outer.close()
     }
 
+    /// The caller waits for such a cleanup itself, however long it takes.
+    @Test func cleanupOutsideAWatchdogDoesNotDelayAShutdown() async throws {
+        try await MemoryEnsemble().with { client in
+            let session = try #require(client.currentSession)
+            let delays = await Watchdog.waitForCleanup(on: client) { session.core.withLock { $0.shutdownDelayCount } }
+            #expect(delays == 0)
+        }
+    }
+
     @Test(arguments: [false, true])
     func runOnceWaitsOnlyForAResponsiveServerToStoreItsResult(isResponsive: Bool) async throws {
         try await InterceptedEnsemble().with { client, interceptor in

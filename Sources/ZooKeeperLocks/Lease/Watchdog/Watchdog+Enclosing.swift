@@ -58,7 +58,8 @@ extension Watchdog {
     static func waitForCleanup<Value: Sendable>(
         on client: ZooKeeperClient, _ cleanup: @escaping @Sendable () async -> Value
     ) async -> Value? {
-        let session = client.currentSession
+        // Without a watchdog, the caller waits until the cleanup has ended, so the shutdown does not have to.
+        let session = enclosing.isEmpty ? nil : client.currentSession
         // This observer ignores all events. It exists only to delay a shutdown until it is removed.
         let shutdownDelay = session?.observe(delaysShutdown: true) { _ in }.0
         let outcome = Promise<Value?>()
