@@ -3,7 +3,7 @@ package struct CronExpression: Hashable, Sendable {
     /// The expression is stored in a znode. This is enough to list every value of every field.
     private static let maximumLength = 1000
     private static let monthLengths = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
-    private static let zoneAdvice = "put any time zone first, as in 'CRON_TZ=Europe/Berlin 0 6 * * *'"
+    private static let zoneAdvice = "to set a time zone, begin with CRON_TZ=, as in 'CRON_TZ=Europe/Berlin 0 6 * * *'"
     private static let macros = [
         "@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
         "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
