@@ -1,9 +1,10 @@
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
+
+@testable import ZooKeeper
 
 extension FaultTests {
     /// A holder's own requests need more than a session timeout to cross a slow link.
@@ -38,6 +39,29 @@ extension FaultTests {
                 writes.add()
             }
             #expect(writes.value == 200)
+        }
+
+        /// The writes in flight need about 1.4 s.
+        @Test func closeEndsTheSessionBehindWritesThatTakeOverASecond() async throws {
+            try await TestServer.with { server in
+                try await FaultProxy.with(to: server) { proxy in
+                    let client = try await ZooKeeperClient.connect(
+                        .quiet(proxy.connectString, sessionTimeout: .seconds(10)))
+                    try await client.create("/data")
+                    try await client.create("/owned", mode: .ephemeral)
+                    let session = try #require(client.currentSession)
+                    await proxy.freeze(.toServer)
+                    await proxy.limit(bytesPerSecond: 1_000_000, .toServer)
+                    let write = Request.set(try NodePath("/data"), data: Array(data.prefix(10_000)), version: nil)
+                    for _ in 0..<135 { session.submit(write, deadline: .firm(after: .seconds(300))) { _ in } }
+                    await proxy.thaw()
+                    await client.close()
+                    let owned = try await ZooKeeperClient.with(.quiet(server.connectString)) {
+                        try await $0.exists("/owned")
+                    }
+                    #expect(owned == nil, .timing)
+                }
+            }
         }
 
         @Test func lossBehindLargeResponsesIsBlamedOnOwnRequests() async throws {

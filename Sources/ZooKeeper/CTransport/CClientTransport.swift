@@ -74,7 +74,7 @@ final class CClientTransport: NetworkTransport {
         }
     }
 
-    /// Closes the handle, which can block for up to six seconds. Call this once, on a dedicated thread.
+    /// Closes the handle, which can block for up to 6.5 s. Call this once, on a dedicated thread.
     func close() {
         let socketOfFinalRequest = handle.withLock { handle -> Int32? in
             handle.isClosing = true
@@ -87,7 +87,7 @@ final class CClientTransport: NetworkTransport {
         }
         if let socketOfFinalRequest {
             Outbox.send(socketOfFinalRequest)
-            inbox.finalResponse.wait(atMost: .seconds(1))
+            waitForFinalResponse()
         }
         let (pointer, loop, session) = handle.withLock { handle in
             // Uncork the socket, so that the final packet is sent immediately.
@@ -108,6 +108,16 @@ final class CClientTransport: NetworkTransport {
         LogRouter.shared.remove(inbox.log)
         // The handle may have been the session's last owner. Release the session only now, and not under the lock.
         withExtendedLifetime(session) {}
+    }
+
+    /// Waits one second for the response to the final request, and one more if earlier responses have arrived meanwhile.
+    /// A longer wait would not leave the C client its own 4.5 s within the seven seconds that `close()` may take.
+    private func waitForFinalResponse() {
+        let pendingBefore = handle.withLock { _ in inbox.content.pointee.pendingCount }
+        let hasArrived = inbox.finalResponse.waitForOpening(atMost: .seconds(1))
+        if hasArrived { return }
+        let pendingAfter = handle.withLock { _ in inbox.content.pointee.pendingCount }
+        if pendingAfter < pendingBefore { inbox.finalResponse.wait(atMost: .seconds(1)) }
     }
 
     /// Sends a final request, whose response shows that all earlier requests have completed.

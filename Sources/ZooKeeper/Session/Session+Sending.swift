@@ -97,15 +97,23 @@ extension Session {
     }
 
     /// Sends the parked records of finished work, which closing the session would discard; see `PROTOCOL.md`.
+    ///
+    /// The request that ends the session waits behind them, and the transport waits for it only briefly. If it were lost, all
+    /// of the session's locks would stay blocked, so this method sends only a fraction of what may already be in flight.
     func sendParkedRecords() {
         let records = core.withLock { core -> [Unsent] in
             guard core.hasUsableConnection else { return [] }
             let records = core.parked.filter { $0.owner is FinishedWork }
             core.parked.removeAll { $0.owner is FinishedWork }
             var awaited: [Unsent] = []
+            var remainingBytes = RequestBacklog.byteLimit / 2
             for record in records {
+                let size = Int(record.request.bufferedSize)
+                guard awaited.count < RequestBacklog.countLimit / 4, size <= remainingBytes else { break }
                 let isAwaited = core.requests.markSent(record.id)
-                if isAwaited { awaited.append(record) }
+                guard isAwaited else { continue }
+                awaited.append(record)
+                remainingBytes -= size
             }
             return awaited
         }

@@ -228,7 +228,7 @@ package final class Session: Sendable {
     // MARK: Ending the session
 
     /// Ends the session on the client side. Every pending request and watch fails exactly once with `code` before this
-    /// method returns. The transport is closed on a separate thread, which takes up to six seconds; await ``closed`` to
+    /// method returns. The transport is closed on a separate thread, which takes up to 6.5 s; await ``closed`` to
     /// wait for it.
     ///
     /// The servers delete the ephemeral znodes immediately only if they receive the close request, and a lost

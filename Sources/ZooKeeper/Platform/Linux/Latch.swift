@@ -28,13 +28,19 @@ final class Latch: @unchecked Sendable {
     }
 
     /// Blocks until the latch is opened or `limit` has elapsed.
-    func wait(atMost limit: Duration) {
+    func wait(atMost limit: Duration) { _ = waitForOpening(atMost: limit) }
+
+    /// Blocks until the latch is opened or `limit` has elapsed, and returns whether it was opened.
+    func waitForOpening(atMost limit: Duration) -> Bool {
         var due = timespec()
         clock_gettime(CLOCK_MONOTONIC, &due)
         let nanoseconds = due.tv_nsec + Int(limit.milliseconds % 1000) * 1_000_000
         due.tv_sec += Int(limit.milliseconds / 1000) + nanoseconds / 1_000_000_000
         due.tv_nsec = nanoseconds % 1_000_000_000
-        while sem_clockwait(semaphore, CLOCK_MONOTONIC, &due) != 0 && errno == EINTR {}
+        while sem_clockwait(semaphore, CLOCK_MONOTONIC, &due) != 0 {
+            guard errno == EINTR else { return false }
+        }
+        return true
     }
 }
 #endif

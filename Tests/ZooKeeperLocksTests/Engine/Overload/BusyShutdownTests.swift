@@ -98,6 +98,27 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The request that ends the session follows the records, and must not wait long for them.
+    @Test(arguments: [1, 500]) func closeSendsALimitedAmountOfRecords(nameLength: Int) async throws {
+        try await InterceptedEnsemble().with { client, requests in
+            let items = (0..<(nameLength == 1 ? 250 : 100)).map { String(repeating: "x", count: nameLength) + "\($0)" }
+            var batches: [ClaimedBatch] = []
+            for number in 0..<8 {
+                batches.append(try await client.batchClaim("/r\(number)").claim(items, upTo: items.count))
+            }
+            _ = try OverloadedLink(of: client, requests)
+            let inFlight = requests.held.count
+            await withDiscardingTaskGroup { group in
+                for batch in batches { group.addTask { await batch.release() } }
+            }
+            await client.close()
+            let sent = requests.held.dropFirst(inFlight).filter(\.changesZnodes)
+            let bytes = sent.reduce(0) { $0 + Int($1.bufferedSize) }
+            #expect((items.count...RequestBacklog.countLimit / 4).contains(sent.count))
+            #expect(bytes <= RequestBacklog.byteLimit / 2)
+        }
+    }
+
     /// The claims reach the server only after their call has been cancelled.
     @Test func shutdownWaitsUntilUnusedClaimsAreReleased() async throws {
         let ensemble = InterceptedEnsemble()
