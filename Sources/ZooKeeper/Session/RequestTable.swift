@@ -219,6 +219,17 @@ struct RequestTable {
         slots.removeAll { $0.entry != nil }.compactMap(\.entry)
     }
 
+    /// When the oldest request in flight was passed to the transport, even if its caller has stopped waiting.
+    var earliestSendTime: Uptime? {
+        var earliest: Uptime?
+        slots.forEach { _, slot in
+            guard let details = slot.details, details.countsAsInFlight else { return }
+            let sent = details.resumed ?? details.start
+            earliest = min(earliest ?? sent, sent)
+        }
+        return earliest
+    }
+
     var earliestDeadline: Uptime? {
         var earliest: Uptime?
         slots.forEach { _, slot in
@@ -232,6 +243,10 @@ struct RequestTable {
 extension RequestTable.Slot {
     fileprivate var entry: RequestTable.Entry? {
         if case .waiting(let entry) = self { entry } else { nil }
+    }
+
+    fileprivate var details: RequestTable.Details? {
+        if case .abandoned(let details) = self { details } else { entry?.details }
     }
 }
 

@@ -103,6 +103,8 @@ extension Session {
     func sendParkedRecords() {
         let records = core.withLock { core -> [Unsent] in
             guard core.hasUsableConnection else { return [] }
+            // If the requests in flight already take a second, that wait has no room for records.
+            if let sent = core.requests.earliestSendTime, sent + .seconds(1) <= .now { return [] }
             let records = core.parked.filter { $0.owner is FinishedWork }
             core.parked.removeAll { $0.owner is FinishedWork }
             var awaited: [Unsent] = []

@@ -86,20 +86,43 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [false, true]) func closeSendsOnlyTheRecordsOfFinishedItems(isFinished: Bool) async throws {
+    /// Completes the requests in flight, closes the client behind the next ones, and returns the writes that it adds.
+    private func closeOnAMovingLink(_ client: ZooKeeperClient, _ requests: InterceptedEnsemble.Interceptor) async throws
+        -> [Request]
+    {
+        let inFlight = requests.held.count(where: \.changesZnodes)
+        requests.resume { _ in .pause }
+        try await waitUntil { requests.held.count(where: \.changesZnodes) == inFlight }
+        await client.close()
+        return Array(requests.held.filter(\.changesZnodes).dropFirst(inFlight))
+    }
+
+    @Test func closeSendsNoRecordsBehindSlowRequests() async throws {
         try await InterceptedEnsemble().with { client, requests in
             let batch = try await client.batchClaim("/r").claim(["a", "b"], upTo: 2)
             _ = try OverloadedLink(of: client, requests)
             let inFlight = requests.held.count
-            await batch.release(cleanly: isFinished)
+            // This waits a second for the records, during which no request completes.
+            await batch.release()
             await client.close()
-            let sent = requests.held.dropFirst(inFlight).filter(\.changesZnodes)
-            #expect(sent.map(\.operation) == (isFinished ? ["commit", "commit"] : []))
+            #expect(requests.held.dropFirst(inFlight).filter(\.changesZnodes).isEmpty)
+        }
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(300)), arguments: [false, true])
+    func closeSendsOnlyTheRecordsOfFinishedItems(isFinished: Bool) async throws {
+        try await InterceptedEnsemble().with { client, requests in
+            let batch = try await client.batchClaim("/r").claim(["a", "b"], upTo: 2)
+            _ = try OverloadedLink(of: client, requests)
+            await batch.release(cleanly: isFinished)
+            let sent = try await closeOnAMovingLink(client, requests)
+            #expect(sent.map(\.operation) == (isFinished ? ["commit", "commit"] : []), .timing)
         }
     }
 
     /// The request that ends the session follows the records, and must not wait long for them.
-    @Test(arguments: [1, 500]) func closeSendsALimitedAmountOfRecords(nameLength: Int) async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(300)), arguments: [1, 500])
+    func closeSendsALimitedAmountOfRecords(nameLength: Int) async throws {
         try await InterceptedEnsemble().with { client, requests in
             let items = (0..<(nameLength == 1 ? 250 : 100)).map { String(repeating: "x", count: nameLength) + "\($0)" }
             var batches: [ClaimedBatch] = []
@@ -107,14 +130,12 @@ import ZooKeeperTestKit
                 batches.append(try await client.batchClaim("/r\(number)").claim(items, upTo: items.count))
             }
             _ = try OverloadedLink(of: client, requests)
-            let inFlight = requests.held.count
             await withDiscardingTaskGroup { group in
                 for batch in batches { group.addTask { await batch.release() } }
             }
-            await client.close()
-            let sent = requests.held.dropFirst(inFlight).filter(\.changesZnodes)
+            let sent = try await closeOnAMovingLink(client, requests)
             let bytes = sent.reduce(0) { $0 + Int($1.bufferedSize) }
-            #expect((items.count...RequestBacklog.countLimit / 4).contains(sent.count))
+            #expect((items.count...RequestBacklog.countLimit / 4).contains(sent.count), .timing)
             #expect(bytes <= RequestBacklog.byteLimit / 2)
         }
     }
