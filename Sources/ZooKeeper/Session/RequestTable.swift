@@ -219,15 +219,20 @@ struct RequestTable {
         slots.removeAll { $0.entry != nil }.compactMap(\.entry)
     }
 
-    /// When the oldest request in flight was passed to the transport, even if its caller has stopped waiting.
-    var earliestSendTime: Uptime? {
-        var earliest: Uptime?
+    /// Returns how long the server takes for as many requests as may be in flight, or `nil` if that is not known yet.
+    ///
+    /// A parked request is sent when an earlier one completes, so it starts behind a full set of requests. The age of the
+    /// oldest one in flight is thus the time for such a set. Requests that were never parked may have been sent together.
+    func timeForRequestsInFlight(at now: Uptime) -> Duration? {
+        var oldest: (sent: Uptime, wasParked: Bool)?
         slots.forEach { _, slot in
-            guard let details = slot.details, details.countsAsInFlight else { return }
+            guard let details = slot.details, details.countsAsInFlight, !details.hasPassedParkedRequests else { return }
             let sent = details.resumed ?? details.start
-            earliest = min(earliest ?? sent, sent)
+            if let oldest, oldest.sent <= sent { return }
+            oldest = (sent: sent, wasParked: details.resumed != nil)
         }
-        return earliest
+        guard let oldest else { return .zero }
+        return oldest.wasParked ? now - oldest.sent : nil
     }
 
     var earliestDeadline: Uptime? {

@@ -98,13 +98,13 @@ extension Session {
 
     /// Sends the parked records of finished work, which closing the session would discard; see `PROTOCOL.md`.
     ///
-    /// The request that ends the session waits behind them, and the transport waits for it only briefly. If it were lost, all
-    /// of the session's locks would stay blocked, so this method sends only a fraction of what may already be in flight.
+    /// The request that ends the session waits behind them, and the transport waits for it only briefly. If it were
+    /// lost, all of the session's locks would stay blocked, so this method sends only a fraction of what may already be
+    /// in flight, and only if that is known to take less than a second.
     func sendParkedRecords() {
         let records = core.withLock { core -> [Unsent] in
             guard core.hasUsableConnection else { return [] }
-            // If the requests in flight already take a second, that wait has no room for records.
-            if let sent = core.requests.earliestSendTime, sent + .seconds(1) <= .now { return [] }
+            guard let time = core.requests.timeForRequestsInFlight(at: .now), time < .seconds(1) else { return [] }
             let records = core.parked.filter { $0.owner is FinishedWork }
             core.parked.removeAll { $0.owner is FinishedWork }
             var awaited: [Unsent] = []

@@ -86,21 +86,42 @@ import ZooKeeperTestKit
         }
     }
 
+    /// Returns when parked requests have taken their place.
+    private func completeRequestsInFlight(_ requests: InterceptedEnsemble.Interceptor) async throws {
+        let inFlight = requests.held.count(where: \.changesZnodes)
+        requests.resume { _ in .pause }
+        try await waitUntil { requests.held.count(where: \.changesZnodes) == inFlight }
+    }
+
     /// Completes the requests in flight, closes the client behind the next ones, and returns the writes that it adds.
     private func closeOnAMovingLink(_ client: ZooKeeperClient, _ requests: InterceptedEnsemble.Interceptor) async throws
         -> [Request]
     {
+        try await completeRequestsInFlight(requests)
         let inFlight = requests.held.count(where: \.changesZnodes)
-        requests.resume { _ in .pause }
-        try await waitUntil { requests.held.count(where: \.changesZnodes) == inFlight }
         await client.close()
         return Array(requests.held.filter(\.changesZnodes).dropFirst(inFlight))
+    }
+
+    /// The requests in flight are still recent, but nothing shows how long they will take.
+    @Test func closeSendsNoRecordsAtTheStartOfABurst() async throws {
+        try await InterceptedEnsemble().with { client, requests in
+            let batch = try await client.batchClaim("/r").claim(["a", "b"], upTo: 2)
+            _ = try OverloadedLink(of: client, requests)
+            let inFlight = requests.held.count
+            async let release: Void = batch.release()
+            try await waitUntil { hasParkedWrite(client) }
+            await client.close()
+            await release
+            #expect(requests.held.dropFirst(inFlight).filter(\.changesZnodes).isEmpty)
+        }
     }
 
     @Test func closeSendsNoRecordsBehindSlowRequests() async throws {
         try await InterceptedEnsemble().with { client, requests in
             let batch = try await client.batchClaim("/r").claim(["a", "b"], upTo: 2)
             _ = try OverloadedLink(of: client, requests)
+            try await completeRequestsInFlight(requests)
             let inFlight = requests.held.count
             // This waits a second for the records, during which no request completes.
             await batch.release()
