@@ -219,10 +219,12 @@ struct RequestTable {
         slots.removeAll { $0.entry != nil }.compactMap(\.entry)
     }
 
-    /// Returns how long the server takes for as many requests as may be in flight, or `nil` if that is not known yet.
+    /// Estimates how long the server takes for as many requests as may be in flight, or `nil` if that is not known yet.
     ///
-    /// A parked request is sent when an earlier one completes, so it starts behind a full set of requests. The age of the
-    /// oldest one in flight is thus the time for such a set. Requests that were never parked may have been sent together.
+    /// A parked request is sent when an earlier one completes, so it starts behind a full set of requests. The age of
+    /// the oldest one in flight is thus the time for such a set. Requests that were never parked may have been sent
+    /// together. So may parked ones just after a reconnect, or if they are much larger than the earlier ones, and the
+    /// estimate is then too low.
     func timeForRequestsInFlight(at now: Uptime) -> Duration? {
         var oldest: (sent: Uptime, wasParked: Bool)?
         slots.forEach { _, slot in

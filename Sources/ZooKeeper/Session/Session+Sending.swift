@@ -100,7 +100,7 @@ extension Session {
     ///
     /// The request that ends the session waits behind them, and the transport waits for it only briefly. If it were
     /// lost, all of the session's locks would stay blocked, so this method sends only a fraction of what may already be
-    /// in flight, and only if that is known to take less than a second.
+    /// in flight, and only if that is estimated to take less than a second.
     func sendParkedRecords() {
         let records = core.withLock { core -> [Unsent] in
             guard core.hasUsableConnection else { return [] }
