@@ -123,7 +123,7 @@ extension HeldResource {
 }
 
 extension Lease {
-    /// Makes a recipe that has prepared its work a holder. Throws ``ReturnedGrant`` if the client has given the
-    /// grant back because its task hung.
+    /// Makes a recipe that has prepared its work a holder. Throws ``ReturnedGrant`` if the client has released the
+    /// grant because its task hung.
     func beginWork() throws { if !collect() { throw ReturnedGrant() } }
 }

@@ -10,7 +10,7 @@ extension ZooKeeperClient {
         _ next: @escaping @Sendable (inout State) async throws(Failure) -> Element?
     ) async throws(Failure) -> Element? {
         guard behavior.endsSequencesAtShutdown else { return try await next(&cursor) }
-        // A sequence inside a running body is exempt from a shutdown, because that body may need it in order to finish.
+        // A sequence that an enclosing body may need in order to finish is exempt from a shutdown.
         let exemption = ShutdownExemption(for: [path], on: self)
         if !isFirst, exemption.endsWait(on: self) { return nil }
 

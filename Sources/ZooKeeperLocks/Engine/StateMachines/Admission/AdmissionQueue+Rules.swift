@@ -57,7 +57,8 @@ extension AdmissionQueue {
         let waitersTakeHalfOfLimit = waitingBytes >= limit / 2
         if waitersTakeHalfOfLimit || overtakesShortage(call) { return true }
         // Every entry lists its queue, so a call can choose to stay out of a long one that is known to be contended.
-        // Such calls are woken when fewer than half of `longQueueLength` waiters remain, and so refill it in batches.
+        // Such calls are normally woken when fewer than half of `longQueueLength` waiters remain, and so refill it in
+        // batches.
         if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.isKnownToBeContended { return true }
         // Eight waiters keep a lock in use. More would only lengthen every listing, and then expire in the queue,
         // unless they have at least twice the timeout of the call that has expired there.
