@@ -2,6 +2,7 @@
 import TestSupport
 import Testing
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
