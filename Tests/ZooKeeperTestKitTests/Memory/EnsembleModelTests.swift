@@ -211,6 +211,41 @@ import ZooKeeperTestKit
         #expect(harness.sendAndReceive(.exists("/a"), on: other).isSuccess)
     }
 
+    @Test func memberOfALaterEpochDoesNotFollowADeposedLeader() throws {
+        let harness = ModelHarness(members: 3)
+        harness.model.isolate(MemberID(0))
+        harness.model.stopServing(MemberID(1))
+        harness.model.stopServing(MemberID(2))
+        #expect(harness.elect(MemberID(1)))
+        let client = try #require(harness.connect(to: 1))
+        #expect(harness.sendAndReceive(.create("/a"), on: client).isSuccess)
+
+        harness.model.stopServing(MemberID(1))
+        harness.model.heal()
+        #expect(harness.leaders() == [MemberID(0)])
+        #expect(!harness.join(MemberID(2)))
+        #expect(harness.elect(MemberID(2)))
+        let other = try #require(harness.connect(to: 2))
+        #expect(harness.sendAndReceive(.exists("/a"), on: other).isSuccess)
+    }
+
+    /// Otherwise, the first leader would commit its write, and the second could later discard it with a larger zxid.
+    @Test func memberOfAnEarlierEpochLosesTheElectionDespiteALongerLog() throws {
+        let harness = ModelHarness(members: 3)
+        let client = try #require(harness.connect(to: 0))
+        harness.send(.create("/a"), on: client)
+        harness.deliverAll { if case .between = $0 { false } else { true } }
+        harness.model.crash(MemberID(0))
+        #expect(harness.elect(MemberID(1)))
+        harness.model.crash(MemberID(1))
+
+        harness.model.restart(MemberID(0))
+        #expect(!harness.elect(MemberID(0)))
+        #expect(harness.elect(MemberID(2)))
+        let other = try #require(harness.connect(to: 0))
+        #expect(harness.sendAndReceive(.exists("/a"), on: other).code == .noNode)
+    }
+
     @Test func memberRejectsClientWithNewerZxid() throws {
         let harness = ModelHarness(members: 1)
         let connection = try #require(harness.open(MemberID(0)))

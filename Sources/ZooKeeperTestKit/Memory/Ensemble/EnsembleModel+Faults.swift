@@ -89,16 +89,17 @@ extension EnsembleModel {
     /// Makes the members that have no leader elect `candidate`.
     ///
     /// - Returns: Whether the election succeeded. Success requires a quorum of leaderless members that can reach the
-    ///   candidate and whose logs are no longer than the candidate's. This ensures that the winner has every committed
+    ///   candidate and whose state is no newer than the candidate's. This ensures that the winner has every committed
     ///   change.
     @discardableResult
     package mutating func elect(_ candidate: MemberID) -> Bool {
-        guard let end = members[candidate]?.lastLogged, members[candidate]?.role == .looking else { return false }
+        guard let candidateState = members[candidate], candidateState.role == .looking else { return false }
         let voters = members.keys.sorted().filter {
-            members[$0]?.role == .looking && canReach($0, candidate) && (members[$0]?.lastLogged ?? .max) <= end
+            members[$0]?.role == .looking && canReach($0, candidate) && members[$0]?.accepts(candidateState) == true
         }
         guard voters.count >= configuration.quorum else { return false }
         epoch += 1
+        members[candidate]?.epoch = epoch
         // Everything in the new leader's log counts as committed, because it is replicated to the quorum.
         applyProposed(upTo: .max, at: candidate)
         guard let tree = members[candidate]?.tree else { return false }
@@ -118,16 +119,19 @@ extension EnsembleModel {
     /// - Returns: Whether there was a leader to follow.
     @discardableResult
     package mutating func join(_ member: MemberID) -> Bool {
-        guard members[member]?.role == .looking else { return false }
+        guard let memberState = members[member], memberState.role == .looking else { return false }
         // A previous leader may not know yet that it has been replaced, so choose the most recent one.
         let leaders = members.keys.filter { members[$0]?.leadership != nil && canReach($0, member) }
         guard
             let leader = leaders.max(by: {
                 (members[$0]?.leadership?.lastProposed ?? 0) < (members[$1]?.leadership?.lastProposed ?? 0)
-            }), let leadership = members[leader]?.leadership, let tree = members[leader]?.tree
+            }), let leaderState = members[leader], let leadership = leaderState.leadership
         else { return false }
+        // Following the leader of an earlier epoch would discard committed changes.
+        guard leaderState.epoch >= memberState.epoch else { return false }
         members[member]?.role = .following(leader, heardAt: now)
-        members[member]?.tree = tree
+        members[member]?.epoch = leaderState.epoch
+        members[member]?.tree = leaderState.tree
         members[member]?.proposed = []
         let now = now
         withLeadership(of: leader) { $0.followers[member] = now }

@@ -14,6 +14,8 @@ package struct Member: Hashable, Sendable {
 
     package internal(set) var role = Role.looking
     package internal(set) var tree = DataTree()
+    /// The epoch in which the member last led or followed. Like the transaction log, it survives a crash.
+    var epoch: Int64 = 0
     /// Changes that were proposed and acknowledged, but are not known to be committed.
     package internal(set) var proposed: [LoggedChange] = []
     package internal(set) var watches = ServerWatches()
@@ -31,6 +33,9 @@ package struct Member: Hashable, Sendable {
 
     /// The zxid of the last transaction in the member's log.
     package var lastLogged: Int64 { proposed.last?.zxid ?? tree.lastZxid }
+
+    /// Whether this member would vote for `candidate`, whose epoch or, within the same epoch, log must not be older.
+    func accepts(_ candidate: Member) -> Bool { (epoch, lastLogged) <= (candidate.epoch, candidate.lastLogged) }
 
     package var leadership: Leadership? {
         if case .leading(let leadership) = role { leadership } else { nil }
