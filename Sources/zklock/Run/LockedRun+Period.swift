@@ -56,7 +56,9 @@ extension LockedRun {
     /// signal to its background processes.
     func reportUnfinishedPeriod() {
         guard let text = plan.firing.map({ FiringText(firing: $0) }), stopReason == nil else { return }
-        if let commandStatus, commandStatus.exitCode != 0 {
+        // After a SIGINT to the background processes, the guardian reports that signal in place of the command's status.
+        let isStatusReplaced = backgroundInterruption == SIGINT
+        if let commandStatus, commandStatus.exitCode != 0, !isStatusReplaced {
             reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))")
         } else if let backgroundInterruption {
             reporter.error("\(plan.path): \(text.line(forBackgroundInterruption: backgroundInterruption))")

@@ -35,6 +35,14 @@ import ZooKeeperLocks
         }
     }
 
+    @Test func messageAfterSIGINTNamesTheWorkerInsteadOfTheExitedCommand() async throws {
+        try await withZklock { zklock, _ in
+            let ended = try await run(zklock) { kill($0, SIGINT) }
+            #expect(ended.error.contains("background processes may not have finished"), "\(ended)")
+            #expect(!ended.error.contains("was killed"), "\(ended)")
+        }
+    }
+
     @Test(arguments: ["TERM", "USR2"]) func periodRunsAgainAfterARevocationEndedItsWorker(signal: String) async throws {
         try await withZklock { zklock, client in
             let ended = try await run(zklock, options: ["--signal", signal], setup: "$SIG{USR2} = sub { exit 0 }") {
