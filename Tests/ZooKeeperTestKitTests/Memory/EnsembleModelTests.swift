@@ -246,6 +246,37 @@ import ZooKeeperTestKit
         #expect(harness.sendAndReceive(.exists("/a"), on: other).code == .noNode)
     }
 
+    @Test func rejoiningMemberReceivesNoProposalOfItsPreviousConnection() throws {
+        let harness = ModelHarness(members: 3)
+        let client = try #require(harness.connect(to: 0))
+        harness.model.partition(MemberID(0), MemberID(2))
+        harness.model.stopServing(MemberID(2))
+        #expect(harness.sendAndReceive(.create("/a"), on: client).isSuccess)
+
+        harness.model.heal()
+        #expect(harness.join(MemberID(2)))
+        #expect(harness.model.links[.between(MemberID(0), MemberID(2))] == nil)
+    }
+
+    @Test func rejoiningMemberMustAcknowledgeAProposalAgain() throws {
+        let harness = ModelHarness(members: 5)
+        let client = try #require(harness.connect(to: 0))
+        func exchangeMessages(with follower: MemberID) {
+            harness.deliverAll { link in
+                if case .between(let from, let to) = link { from == follower || to == follower } else { true }
+            }
+        }
+        let create = harness.send(.create("/a"), on: client)
+        exchangeMessages(with: MemberID(1))
+        harness.model.stopServing(MemberID(1))
+        #expect(harness.join(MemberID(1)))
+
+        exchangeMessages(with: MemberID(2))
+        #expect(harness.response(create, on: client) == nil)
+        exchangeMessages(with: MemberID(1))
+        #expect(harness.response(create, on: client).isSuccess)
+    }
+
     @Test func memberRejectsClientWithNewerZxid() throws {
         let harness = ModelHarness(members: 1)
         let connection = try #require(harness.open(MemberID(0)))

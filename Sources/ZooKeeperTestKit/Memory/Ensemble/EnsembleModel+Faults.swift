@@ -133,8 +133,13 @@ extension EnsembleModel {
         members[member]?.epoch = leaderState.epoch
         members[member]?.tree = leaderState.tree
         members[member]?.proposed = []
+        // The member starts again from that state, so its earlier messages and acknowledgements no longer count.
+        unlink(leader, member)
         let now = now
-        withLeadership(of: leader) { $0.followers[member] = now }
+        withLeadership(of: leader) { leadership in
+            leadership.followers[member] = now
+            for index in leadership.outstanding.indices { leadership.outstanding[index].acknowledged.remove(member) }
+        }
         for proposal in leadership.outstanding { send(.proposal(proposal.logged), from: leader, to: member) }
         return true
     }
