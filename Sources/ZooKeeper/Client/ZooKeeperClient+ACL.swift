@@ -29,8 +29,9 @@ extension ZooKeeperClient {
     ///
     /// A credential that the servers have already accepted is not sent again. See also ``Configuration/credentials``.
     ///
-    /// With the C transport, a second credential can appear to be accepted if the connection is lost during this call.
-    /// If the servers then reject it, the client stays in the state `authenticationFailed`.
+    /// With the C transport, if the client already has a credential and the connection is lost during this call, the
+    /// call can succeed although the servers reject the new one. The client then stays in the state
+    /// `authenticationFailed`.
     ///
     /// - Throws: ``ZooKeeperError`` with the code `authenticationFailed` if the servers do not support the scheme or
     ///   reject the credential. This ends the session, and the client opens a new one without the credential.
