@@ -57,7 +57,7 @@ extension LockedRun {
     func reportUnfinishedPeriod() {
         guard let text = plan.firing.map({ FiringText(firing: $0) }), stopReason == nil else { return }
         // After a SIGINT to the background processes, the guardian reports that signal in place of the command's status.
-        let isStatusReplaced = backgroundInterruption == SIGINT
+        let isStatusReplaced = backgroundInterruption != nil && commandStatus?.endedBy == SIGINT
         if let commandStatus, commandStatus.exitCode != 0, !isStatusReplaced {
             reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))")
         } else if let backgroundInterruption {

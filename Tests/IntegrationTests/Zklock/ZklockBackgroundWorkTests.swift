@@ -9,16 +9,21 @@ import ZooKeeperLocks
     /// A period that starts at the Unix epoch and cannot end during a test.
     private static let once: [String] = ["run", "--once-per", "36500d", "--wait-for-all"]
 
-    /// Runs a command that exits with 0 and leaves a worker behind, and then calls `interrupt`.
+    /// A command that exits with 0 and leaves a worker behind.
     ///
     /// - Parameter setup: Perl code with which the worker installs its signal handlers.
+    private static func command(setup: String) -> [String] {
+        // The command exits only when the worker has closed its output, by which time the handlers are installed.
+        ["sh", "-c", #"ready=$(perl -e "$0" &)"#, "\(setup); close STDOUT; sleep 1 for 1..600"]
+    }
+
+    /// Runs that command, and calls `interrupt` once it has exited.
     private func run(
         _ zklock: Zklock, options: [String] = [], setup: String = "", interrupt: @escaping Zklock.Reaction
     ) async throws -> Zklock.RunResult {
-        // The command exits only when the worker has closed its output, by which time the handlers are installed.
-        let command = ["sh", "-c", #"ready=$(perl -e "$0" &)"#, "\(setup); close STDOUT; sleep 1 for 1..600"]
-        return try await zklock.run(
-            Self.once + options + ["-v", "/x", "--"] + command, onError: ["waiting for the processes": interrupt])
+        try await zklock.run(
+            Self.once + options + ["-v", "/x", "--"] + Self.command(setup: setup),
+            onError: ["waiting for the processes": interrupt])
     }
 
     private func expectRepeat(after ended: Zklock.RunResult, _ zklock: Zklock, _ client: ZooKeeperClient) async throws {
@@ -35,9 +40,16 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func messageAfterSIGINTNamesTheWorkerInsteadOfTheExitedCommand() async throws {
+    @Test(arguments: [false, true])
+    func messageAfterSIGINTNamesTheWorkerInsteadOfTheExitedCommand(followsSIGTERM: Bool) async throws {
         try await withZklock { zklock, _ in
-            let ended = try await run(zklock) { kill($0, SIGINT) }
+            let ended = try await zklock.run(
+                Self.once + ["-v", "/x", "--"]
+                    + Self.command(setup: #"$SIG{TERM} = sub { print STDERR "got TERM\n" }"#),
+                onError: [
+                    "waiting for the processes": { kill($0, followsSIGTERM ? SIGTERM : SIGINT) },
+                    "got TERM": { kill($0, SIGINT) },
+                ])
             #expect(ended.error.contains("background processes may not have finished"), "\(ended)")
             #expect(!ended.error.contains("was killed"), "\(ended)")
         }
