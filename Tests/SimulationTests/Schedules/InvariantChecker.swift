@@ -60,11 +60,12 @@ struct InvariantChecker {
 }
 
 extension World {
+    /// The newest state that any member has applied.
+    private var newestTree: DataTree? { model.members.values.map(\.tree).max { $0.lastZxid < $1.lastZxid } }
+
     /// Checks the invariants. Called after every step.
     mutating func observe() {
-        if let tree = model.members.values.map(\.tree).max(by: { $0.lastZxid < $1.lastZxid }),
-            tree.lastZxid != checker.newest
-        {
+        if let tree = newestTree, tree.lastZxid != checker.newest {
             observe(tree)
             observeChecks()
         }
@@ -193,6 +194,9 @@ extension World {
             checker.report("c\(number) (\(own.name), token \(own.czxid)) \(text) at \(now) ms")
         }
         checker.grants += 1
+        // The response that begins a lease can arrive after the change that has ended its session.
+        if let newestTree { checkLeases(newestTree) }
+        if checker.isOutsideGuarantee { return }
         if !contenders[number].hasListed { checker.grantsWithoutList += 1 }
         if let gone = checker.deletions[own.name], gone <= client.seenZxid, checker.deletedExternally.contains(own.name)
         {
