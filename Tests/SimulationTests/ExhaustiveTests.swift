@@ -53,24 +53,27 @@ extension SimulationTests {
             writerCase("3 writers", [.write, .write, .write], isSmall: true),
             writerCase("3 writers, 1 gives up", [.write, .write, .write], cancellations: 1),
             writerCase("3 writers, 1 lost connection", [.write, .write, .write], breaks: 1),
-            writerCase("2 writers, 2 readers and a writer", [.write, .write, .read, .read, .write]),
+            writerCase("a writer, 2 readers and a writer", [.write, .write, .read, .read, .write], releases: 1),
             writerCase(
-                "2 writers, 2 readers and a writer, 1 gives up", [.write, .write, .read, .read, .write],
+                "a writer, 2 readers and a writer, 1 gives up", [.write, .write, .read, .read, .write], releases: 1,
                 cancellations: 1),
             writerCase(
-                "2 writers, a reader and a writer, 1 lost connection", [.write, .write, .read, .write], breaks: 1),
+                "a writer, a reader and a writer, 1 lost connection", [.write, .write, .read, .write], releases: 1,
+                breaks: 1),
             Case(
                 title: "writer's record: 2 readers and a writer, 1 gives up",
                 bounds: .init(
                     clients: [0, 1, 2], breaks: 0, cancellations: 1, lag: 1, policies: [.read, .read, .write])),
         ]
 
+        /// - Parameter releases: How many contenders leave before the search starts. Only a writer that has waited records itself.
         private static func writerCase(
-            _ title: String, _ policies: [QueuePolicy], breaks: Int = 0, cancellations: Int = 0, isSmall: Bool = false
+            _ title: String, _ policies: [QueuePolicy], releases: Int = 0, breaks: Int = 0, cancellations: Int = 0,
+            isSmall: Bool = false
         ) -> Case {
             let bounds = SmallWorld.Bounds(
                 clients: Array(policies.indices), breaks: breaks, cancellations: cancellations, lag: 1,
-                policies: policies, downgrades: 1, queuedAfterReleases: 0)
+                policies: policies, downgrades: 1, queuedAfterReleases: releases)
             return Case(title: "writer's record: \(title), of which 1 may downgrade", bounds: bounds, isSmall: isSmall)
         }
 

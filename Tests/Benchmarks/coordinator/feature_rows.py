@@ -54,7 +54,7 @@ class Row:
         rounds, warm_up = (self.rounds[0], min(3, self.rounds[0] - 1)) if is_usual else (self.rounds[1], 0)
         return Workload(
             f"{self.name}-{size}", self.name, self.title, self.request(size), self.figure, f"µs for each {self.unit}",
-            rounds=(rounds, min(rounds, 2)), warm_up=(warm_up, min(warm_up, 1)), timeout=300, patience=8,
+            rounds=(rounds, min(rounds, 2)), warm_up=(warm_up, min(warm_up, 1)), timeout=600, patience=8,
         )
 
 
@@ -123,9 +123,6 @@ ALL = [
     ),
     Row("handover", "Lock: handover", "handover", (100, 1_000), _chain, _LOCK_PEERS, figure=_handover, rounds=(15, 3)),
     Row("keys", "Keyed lock: new keys", "call", (1, TASKS), _keys, _LOCK_PEERS, rounds=(9, 9)),
-    _queue("read-write", "Read-write lock", (300, 3_000), {"kind": "read-write"}),
-    _queue("semaphore-5", "Semaphore, 5 permits", (600, 6_000), {"kind": "semaphore", "permits": 5}),
-    _queue("semaphore-50", "Semaphore, 50 permits", (600, 6_000), {"kind": "semaphore", "permits": 50}),
     _lock_set("multi", "Multi-lock"),
     _lock_set("keyed", "Key array"),
     _lock_set("striped", "Striped lock"),
@@ -153,4 +150,8 @@ ALL = [
     *(_znodes(operation) for operation in ("reads", "writes", "watches", "listings")),
     _kit("memory-ensemble", "`MemoryEnsemble`"),
     _kit("fault-proxy", "`FaultProxy`"),
+    # These are last, because Curator's thousands of threads and listings disturb both JVMs for a while.
+    _queue("read-write", "Read-write lock", (300, 3_000), {"kind": "read-write"}),
+    _queue("semaphore-5", "Semaphore, 5 permits", (600, 6_000), {"kind": "semaphore", "permits": 5}),
+    _queue("semaphore-50", "Semaphore, 50 permits", (600, 6_000), {"kind": "semaphore", "permits": 50}),
 ]

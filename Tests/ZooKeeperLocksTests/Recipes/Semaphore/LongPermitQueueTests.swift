@@ -39,6 +39,14 @@ import _ZooKeeperMutex
         }
     }
 
+    /// Inserts a reserve from another client, whose listings the waiters do not share.
+    private func reserve(from old: Int, to new: Int, _ ensemble: MemoryEnsemble) async throws {
+        try await ensemble.with { updated in
+            let lease = try await updated.semaphore(Self.path, permits: new, replacing: old).tryAcquire()
+            #expect(lease == nil)
+        }
+    }
+
     @Test func longHolderKeepsOnlyItsOwnPermitWhileTheQueuePasses() async throws {
         try await MemoryEnsemble().with { client in
             let semaphore = try client.semaphore(Self.path, permits: 2)
@@ -50,23 +58,43 @@ import _ZooKeeperMutex
                 current = try await waiters.take(1)[0]
             }
             for lease in [long, current] { await lease.release() }
-            try await waitUntil { client.currentSession?.watchBytes == 0 }
+            // Only the unused watch on the semaphore's path may remain, which the next front shares.
+            try await waitUntil { try #require(client.currentSession).watchBytes <= 4 + Self.path.utf8.count }
         }
     }
 
     @Test func reserveThatIsInsertedWhileTheQueuePassesWithholdsItsPermits() async throws {
-        try await MemoryEnsemble().with { client in
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
             let semaphore = try client.semaphore(Self.path, permits: 3)
             let all = try await semaphore.acquire(permits: 3)
             var waiters = try await Waiters(200, for: semaphore)
             await all.release()
             var held = try await waiters.take(3)
-            let reduced = try client.semaphore(Self.path, permits: 1, replacing: 3)
-            #expect(try await reduced.tryAcquire() == nil)
+            try await reserve(from: 3, to: 1, ensemble)
             for _ in 0..<20 {
                 for lease in held { await lease.release() }
                 held = try await waiters.take(1)
             }
+        }
+    }
+
+    @Test func firstWaiterThatNeedsNewlyReservedPermitsFailsWithoutAnyRelease() async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
+            let semaphore = try client.semaphore(Self.path, permits: 5)
+            let holders = [try await semaphore.acquire(), try await semaphore.acquire()]
+            let large = Task { try await semaphore.acquire(permits: 5) }
+            try await waitForChildren(of: semaphore.path, client, count: 3)
+            var waiters = try await Waiters(300, for: semaphore)
+            // From this release on, the first waiter relies on the front instead of a watch on the whole queue.
+            await holders[0].release()
+            for _ in 0..<5 { _ = try await client.exists(semaphore.path) }
+
+            try await reserve(from: 5, to: 3, ensemble)
+            await #expect(throws: LockError.self) { try await large.value }
+            _ = try await waiters.take(2)
+            await holders[1].release()
         }
     }
 

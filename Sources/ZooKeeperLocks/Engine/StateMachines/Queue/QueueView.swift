@@ -32,8 +32,8 @@ struct QueueView: Hashable, Sendable {
     var ahead = 0
     /// The nearest contender ahead that blocks this one, if any.
     var predecessor: ContenderName?
-    /// The readers directly ahead of a predecessor that is a reader too, in queue order. Readers leave in any order, so the
-    /// contender watches them all, and the other properties treat them as part of the predecessor.
+    /// The readers directly ahead of a predecessor that is a reader too, in queue order. Readers leave in any order, so a
+    /// writer watches them all, and the other properties treat them as part of the predecessor.
     var earlierReaders: [ContenderName] = []
     /// The next blocking contender ahead of the predecessor, or `nil` if there is none or watching it would not help. A
     /// predecessor that may downgrade takes this role itself, because only its own record rules that out.
@@ -50,7 +50,7 @@ struct QueueView: Hashable, Sendable {
     /// Whether any contender may be queued behind this one, and so may believe that this one is still waiting.
     var hasFollowers = false
 
-    /// The longest run of readers that a waiter watches. Behind a longer one, it lists the queue again.
+    /// The longest run of readers that a writer watches. Behind a longer one, it lists the queue again.
     static let maximumWatchedReaders: Int = 32
 
     /// Creates the view of a contender that is alone in its queue.
@@ -99,7 +99,7 @@ struct QueueView: Hashable, Sendable {
         self.predecessor = predecessor
         var second = blockers.next()
         while predecessor.claim == .read, let reader = second, reader.claim == .read {
-            guard earlierReaders.count + 1 < Self.maximumWatchedReaders else {
+            guard policy.claim == .write, earlierReaders.count + 1 < Self.maximumWatchedReaders else {
                 earlierReaders = []
                 grantCondition = .afterPredecessor(isHead: false)
                 return
