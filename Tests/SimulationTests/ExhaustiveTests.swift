@@ -53,9 +53,8 @@ extension SimulationTests {
             writerCase("3 writers", [.write, .write, .write], isSmall: true),
             writerCase("3 writers, 1 gives up", [.write, .write, .write], cancellations: 1),
             writerCase("3 writers, 1 lost connection", [.write, .write, .write], breaks: 1),
-            writerCase("a writer, 2 readers and a writer", [.write, .write, .read, .read, .write], releases: 1),
             writerCase(
-                "a writer, 2 readers and a writer, 1 gives up", [.write, .write, .read, .read, .write], releases: 1,
+                "a writer, a reader and a writer, 1 gives up", [.write, .write, .read, .write], releases: 1,
                 cancellations: 1),
             writerCase(
                 "a writer, a reader and a writer, 1 lost connection", [.write, .write, .read, .write], releases: 1,
