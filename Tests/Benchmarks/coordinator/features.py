@@ -222,12 +222,12 @@ def _cells(result: Message, peers: tuple[str, ...]) -> dict[str, str]:
 
 
 def failures(results: list[Message]) -> list[str]:
-    """Returns the measurements that failed, and the costs that grow faster than their work."""
+    """Returns this package's measurements that failed, and the costs that grow faster than their work."""
     found = []
     for result in results:
-        for name, library in result["libraries"].items():
-            if problem := library.get("missing") or library.get("ended_early"):
-                found.append(f"{result['row']}-{result['size']}, {name}: {problem}")
+        ours = result["libraries"].get(contenders.OURS, {})
+        if problem := ours.get("missing") or ours.get("ended_early"):
+            found.append(f"{result['row']}-{result['size']}: {problem}")
         growth = result.get("growth", {})
         found += [f"the {cost} of {result['row']} grows {factor:.1f}-fold" for cost, factor in growth.items() if factor > GROWTH_LIMIT]
     return found
