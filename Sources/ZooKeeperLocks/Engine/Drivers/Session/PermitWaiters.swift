@@ -23,8 +23,6 @@ extension QueueDriver {
             if let previous { entries[previous] = nil }
             if let name { entries[name] = entry }
         }
-        if previous == nil { entry.services.fronts.addWaiter(for: path) }
-        if name == nil { entry.services.fronts.removeWaiter(for: path, in: entry.session) }
         if name != nil { entry.services.permitPolling.start(in: entry.session) }
     }
 }
