@@ -36,8 +36,7 @@ extension SmallWorld {
                 continue
             }
             let predecessor = Name(wait.predecessor.string)
-            let watched = wait.earlierReaders.map { Name($0.string) } + [predecessor]
-            let other = blocker(of: contender.machine.policy, Name(wait.own.name)) { watched.contains($0.name) }
+            let other = blocker(of: contender.machine.policy, Name(wait.own.name)) { $0.name == predecessor }
             if let other { return "c\(index) takes \(predecessor.string) for the head, but \(other.string) is ahead" }
         }
         return nil
