@@ -13,6 +13,14 @@ let package = Package(
                 .product(name: "ZooKeeperLocks", package: "swift-zookeeper-locks"),
             ],
             swiftSettings: [.swiftLanguageMode(.v6)]
-        )
+        ),
+        // A separate executable, so that the other workloads need no optimized build of SwiftNIO.
+        .executableTarget(
+            name: "kit-contender",
+            dependencies: ["ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit"].map {
+                .product(name: $0, package: "swift-zookeeper-locks")
+            },
+            swiftSettings: [.swiftLanguageMode(.v6)]
+        ),
     ]
 )

@@ -47,11 +47,10 @@ extension FaultTests {
             #expect(counts == [1, 1, 1, 1, 1, 1], .timing)
         }
 
-        /// A writer may downgrade to a reader, and readers may release in any order.
-        @Test func writerListsQueueUnlessWaitingForSingleReader() async throws {
-            #expect(try await roundTrips([.write, .read, .write, .read]) == [1, 2, 1], .timing)
+        @Test func writerNeedsASecondRoundTripOnlyToRuleOutADowngrade() async throws {
+            #expect(try await roundTrips([.write, .read, .write, .read, .write]) == [1, 1, 1, 1], .timing)
             #expect(try await roundTrips([.read, .write]) == [1], .timing)
-            #expect(try await roundTrips([.write, .write]) == [2], .timing)
+            #expect(try await roundTrips([.write, .write, .write]) == [2, 2], .timing)
         }
 
         @Test func permitHandoverTakesTwoRoundTrips() async throws {

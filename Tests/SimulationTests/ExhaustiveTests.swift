@@ -48,6 +48,34 @@ extension SimulationTests {
                     policies: [.write, .write, .write, .read], downgrades: 1, queuedAfterReleases: 0)),
         ]
 
+        /// A writer watches all readers directly ahead of it, and relies on the record of the writer ahead of those.
+        static let writerCases: [Case] = [
+            writerCase("3 writers", [.write, .write, .write], isSmall: true),
+            writerCase("3 writers, 1 gives up", [.write, .write, .write], cancellations: 1),
+            writerCase("3 writers, 1 lost connection", [.write, .write, .write], breaks: 1),
+            writerCase(
+                "a writer, a reader and a writer, 1 gives up", [.write, .write, .read, .write], releases: 1,
+                cancellations: 1),
+            writerCase(
+                "a writer, a reader and a writer, 1 lost connection", [.write, .write, .read, .write], releases: 1,
+                breaks: 1),
+            Case(
+                title: "writer's record: 2 readers and a writer, 1 gives up",
+                bounds: .init(
+                    clients: [0, 1, 2], breaks: 0, cancellations: 1, lag: 1, policies: [.read, .read, .write])),
+        ]
+
+        /// - Parameter releases: How many contenders leave before the search starts. Only a writer that has waited records itself.
+        private static func writerCase(
+            _ title: String, _ policies: [QueuePolicy], releases: Int = 0, breaks: Int = 0, cancellations: Int = 0,
+            isSmall: Bool = false
+        ) -> Case {
+            let bounds = SmallWorld.Bounds(
+                clients: Array(policies.indices), breaks: breaks, cancellations: cancellations, lag: 1,
+                policies: policies, downgrades: 1, queuedAfterReleases: releases)
+            return Case(title: "writer's record: \(title), of which 1 may downgrade", bounds: bounds, isSmall: isSmall)
+        }
+
         /// A server omits or has lost the oldest contenders, so that only their witnesses show them.
         static let replayCases: [Case] = [
             Case(
@@ -111,7 +139,7 @@ extension SimulationTests {
         ]
 
         static let cases: [Case] =
-            lastHeadCases + replayCases + deletionCases + [
+            lastHeadCases + writerCases + replayCases + deletionCases + [
                 Case(
                     title: "2 clients, 1 lost connection",
                     bounds: .init(clients: [0, 1], breaks: 1, cancellations: 0, lag: 2),

@@ -24,6 +24,14 @@ import Testing
         #expect(pieces == [.init(bytes: frame(0, padding: 33), kind: .housekeeping)])
     }
 
+    @Test mutating func delayedResponsesAfterALargeOneKeepOnlySmallBuffers() {
+        handshake()
+        #expect(conversation.reply(frame(-1, padding: 900_000)).count == 1)
+        let delayed = (0..<100).flatMap { _ in conversation.reply(frame(-1, padding: 80)) }
+        #expect(delayed.map(\.bytes) == Array(repeating: frame(-1, padding: 80), count: 100))
+        #expect(delayed.map(\.bytes.storageCapacity).reduce(0, +) < 100_000)
+    }
+
     @Test mutating func `A reply is matched to its request by xid`() {
         handshake()
         conversation.request(joined(frame(100, 15, padding: 30), frame(101, 12)))

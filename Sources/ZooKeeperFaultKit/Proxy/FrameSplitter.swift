@@ -11,8 +11,9 @@ struct FrameSplitter {
     private static let maximumFrameLength = 64 << 20
 
     mutating func append(_ bytes: ByteBuffer) {
-        var bytes = bytes
-        buffer.writeBuffer(&bytes)
+        // Frames are slices of the buffer. Writing to it while one is delayed would copy its whole capacity.
+        if buffer.readerIndex > 0 { buffer = ByteBuffer(bytes: buffer.readableBytesView) }
+        buffer.writeImmutableBuffer(bytes)
     }
 
     /// Returns the next complete frame, including its length prefix. Returns `nil` if more data is needed or the stream
@@ -23,9 +24,7 @@ struct FrameSplitter {
             isUnframed = true
             return nil
         }
-        guard let frame = buffer.readSlice(length: 4 + Int(length)) else { return nil }
-        buffer.discardReadBytes()
-        return frame
+        return buffer.readSlice(length: 4 + Int(length))
     }
 
     /// Removes and returns the buffered bytes that do not form a complete frame.

@@ -10,8 +10,8 @@ import tempfile
 import time
 
 from . import (
-    contenders, cost, demand, demand_report, faults, fleet, measure, overload, overload_report, plots, recovery, report, servers,
-    targets, warmup, workloads,
+    contenders, cost, demand, demand_report, faults, feature_rows, features, fleet, measure, overload, overload_report, plots,
+    recovery, report, servers, targets, warmup, workloads,
 )
 from .measure import say
 from .processes import ContenderFailed
@@ -54,6 +54,11 @@ def arguments():
         help=f"only the recovery from faults at {recovery.RATE} calls a second; fails if a free key is reported as busy; "
         f"faults: {','.join(fault.name for fault in faults.ALL)}, or groups such as frozen or 7; default: all",
     )
+    parser.add_argument(
+        "--features", metavar="ROWS", nargs="?", type=features.parse_rows, const="all",
+        help="only the table of each feature at two sizes; fails if a cost grows faster than its work; "
+        f"rows: {','.join(row.name for row in feature_rows.ALL)}, groups such as client, or ROW:SIZE:SIZE; default: all",
+    )
     parser.add_argument("--peers", metavar="LIST", help=f"of {','.join(e.name for e in contenders.ALL[1:])}, or none; default: all")
     parser.add_argument("--earlier", metavar="COMMIT", help="have this package as it was at COMMIT take part, too")
     parser.add_argument("--workloads", metavar="LIST", help=f"of {','.join(groups)}, or one such as W3a-100; default: all")
@@ -72,6 +77,11 @@ def arguments():
         supported = (*peers, "ours-threaded", "ours-nio", "none")
         if not set(options.peers.split(",")) <= set(supported):
             parser.error(f"{mode} supports only these peers: {', '.join(supported)}")
+    if options.features:
+        if others := [name for name in ("demand", "fleet", "recovery", "overload", "cost", "counters", "workloads") if getattr(options, name)]:
+            parser.error(f"--features and --{others[0]} cannot be combined")
+        needed = [peer for peer in features.PEERS if any(peer in row.peers for row in options.features)]
+        options.peers = options.peers or ",".join(needed) or "none"
     if options.demand:
         options.round_trip = options.round_trip or demand.DEFAULT_ROUND_TRIP
     if options.overload:
@@ -162,6 +172,15 @@ def run_fleet(options: argparse.Namespace, bench: measure.Bench) -> None:
     conclude(stem, document, [f"{row.call}, {row.load}: {row.writes:.2f} writes" for row in results if not row.is_met])
 
 
+def run_features(options: argparse.Namespace, bench: features.FeatureBench) -> None:
+    warm_up = bench.warm_up()
+    began, stem = time.monotonic(), output_stem(options, "-features")
+    results = [result for row in options.features for result in features.measure(bench, row)]
+    document = setup(bench.environment, warm_up, time.monotonic() - began)
+    features.write(stem, document, results)
+    conclude(stem, document, features.failures(results))
+
+
 def run_recovery(options: argparse.Namespace, directory: str) -> None:
     began, stem = time.monotonic(), os.path.join(options.output, "recovery")
     os.makedirs(options.output, exist_ok=True)
@@ -201,17 +220,19 @@ def main():
             sys.exit(f"there is nothing to compare: {ours.missing}")
         if options.cost:
             return cost.measure(stack, directory, ours)
+        if options.features:
+            features.prepare(options.features)
         say(f"installed and built in {time.monotonic() - began:.0f} s")
         if options.recovery:
             return run_recovery(options, directory)
         began = time.monotonic()
         environment = servers.start(stack, directory, options.peers, options.ensemble, options.round_trip)
         environment["witness"] = stack.enter_context(contextlib.closing(measure.Witness(environment["zookeeper"].addresses[0])))
-        bench = measure.Bench(options.peers, environment, directory, options.quick)
+        bench = (features.FeatureBench if options.features else measure.Bench)(options.peers, environment, directory, options.quick)
         stack.callback(bench.close)
-        if options.demand or options.fleet:
+        if options.demand or options.fleet or options.features:
             try:
-                return (run_demand if options.demand else run_fleet)(options, bench)
+                return (run_demand if options.demand else run_fleet if options.fleet else run_features)(options, bench)
             except (ContenderFailed, measure.Failed) as problem:
                 sys.exit(f"the measurement failed: {problem}")
         warm_up = None

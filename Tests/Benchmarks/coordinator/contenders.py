@@ -1,6 +1,7 @@
 """Who takes part: how each is built and started, and what it cannot do."""
 
 import contextlib
+import functools
 import os
 import shutil
 import subprocess
@@ -60,6 +61,7 @@ def _built(name):
     return os.path.join(BUILD, name)
 
 
+@functools.cache
 def _build_ours(package=HERE):
     install("libzookeeper-mt-dev", "libzookeeper-st2", "iproute2")
     # The plan of the last build: of a package beside this one SwiftPM does not notice that a source file is gone.
@@ -72,12 +74,28 @@ def _build_ours(package=HERE):
     return [os.path.join(directory, "contender")]
 
 
+@functools.cache
+def build_product(name: str, package: str = HERE) -> str:
+    """Builds an executable next to this package's client, with whose libraries it shares the build folder."""
+    folder = os.path.join(HERE, ".build")
+    options = ["-debug-info-format", "none", "-Xlinker", "--strip-debug", "--disable-build-manifest-caching"]
+    _run(["swift", "build", "-c", "release", "--package-path", package, "--scratch-path", folder, "--product", name, *options])
+    return os.path.join(folder, "release", name)
+
+
+def build_lock_service() -> str:
+    install("libsqlite3-dev")
+    return build_product("lock-service", os.path.join(HERE, "..", "..", "examples", "Services"))
+
+
+@functools.cache
+def build_http_client() -> list[str]:
+    return _build_go("http")
+
+
 def _build_with_sidecar() -> list[str]:
-    """Also builds zklock, next to this package's client."""
-    command: list[str] = _build_ours()
-    options = ["-debug-info-format", "none", "-Xlinker", "--strip-debug"]
-    _run(["swift", "build", "-c", "release", "--package-path", HERE, "--product", "zklock", *options])
-    return command
+    build_product("zklock")
+    return _build_ours()
 
 
 def _build_earlier(commit):
@@ -115,7 +133,7 @@ def _build_ours_nio():
 
 def _build_floor(protocol, on_loop=False):
     install("gcc", "libc6-dev", "libzookeeper-mt-dev", "libzookeeper-st2")
-    program, names, options = _built("floor"), ["floor.c", "keys.c", "queue.c", "protocol.c"], ["-lzookeeper_mt"]
+    program, names, options = _built("floor"), ["floor.c", "keys.c", "queue.c", "protocol.c", "znodes.c"], ["-lzookeeper_mt"]
     if on_loop:
         program, names, options = _built("floor-on-loop"), [*names, "loop.c"], ["-DON_LOOP", "-l:libzookeeper_st.so.2"]
     sources = [os.path.join(HERE, "floor", name) for name in names]
@@ -181,6 +199,11 @@ def _build_redis() -> list[str]:
     return _build_go("redis", "golang-github-gomodule-redigo-dev")
 
 
+def _build_postgresql() -> list[str]:
+    install("postgresql")
+    return _build_go("postgresql", "golang-github-lib-pq-dev")
+
+
 def _build_python(file, *packages):
     install(*packages)
     name, *arguments = file.split()
@@ -221,7 +244,6 @@ _NOT_ZOOKEEPER = "its session does not compare"
 _AS_STRICT = "has no turns within a process: see W6"
 _COUNTED_ONCE = "counted with the build that is recommended"
 _NO_MALLOC = "allocates by other means than malloc, and runs on a machine of its own"
-_TIGHT_LOOP = "the C floors only lock in a tight loop"
 _NEW_KEYS = "only floor-loop locks new keys, and it measures only the time for uncontended ones"
 
 
@@ -229,7 +251,7 @@ def _floor(protocol, name=None, on_loop=False, **more):
     cannot = {"W5": _TIMES_ONLY, "W7": _TIMES_ONLY, "W8": "its names and data are shorter than a lock's need be", **more}
     cannot["W12-hot" if on_loop else "W12"] = cannot["W9-keys"] = cannot["W9-keys-allocations"] = _NEW_KEYS
     cannot["W9-timeout"] = cannot["W9-timeout-memory"] = "the C floors have no timeouts"
-    cannot["W1-idle"] = cannot["W9-idle"] = _TIGHT_LOOP
+    cannot["W9-idle"] = _TIMES_ONLY
     return Entry(f"floor-{name or protocol}", lambda: _build_floor(protocol, on_loop), cannot=cannot)
 
 
@@ -273,6 +295,7 @@ ALL = [
     ),
     Entry("etcd", _build_etcd, "etcd", cannot={"W9": _NO_MALLOC}),
     Entry("redis", _build_redis, "redis", {"W5": _THREADS, "W8": _NOT_ZOOKEEPER, "W9": _NO_MALLOC, **_NOT_DEEP}),
+    Entry("postgresql", _build_postgresql, "postgresql", only=("features",)),
     _no_queue("mariadb-getlock", "mariadb_contender.py get_lock", "mariadb", "mariadb-server", **_NOT_DEEP),
     _no_queue("mariadb-table", "mariadb_contender.py table", "mariadb", "mariadb-server", **_NOT_DEEP),
 ]

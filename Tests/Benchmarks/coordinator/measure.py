@@ -92,6 +92,12 @@ class Witness:
         """Creates the parent znode for one round of keys."""
         self._client.create(parent)
 
+    def create_all(self, paths: list[str], data: bytes) -> None:
+        transaction = self._client.transaction()
+        for path in paths:
+            transaction.create(path, data)
+        transaction.commit()
+
     def settled_keys(self, parent):
         """Returns how many key paths were created under `parent`, and how many remain after any background deletion."""
         previous, (made, left) = None, self.entries(parent, 1)

@@ -1,6 +1,7 @@
 """The servers: each started on free ports of the loopback address, in a directory that is removed again."""
 
 import getpass
+import glob
 import os
 import shutil
 import socket
@@ -272,6 +273,24 @@ class MariaDB(_Single):
         return subprocess.run([self._program(), "--version"], capture_output=True, text=True).stdout.split()[2]
 
 
+class PostgreSQL(_Single):
+    """One server that does not sync, like the single ZooKeeper server."""
+
+    def __init__(self, directory: str, members: int) -> None:
+        super().__init__(directory, "postgresql")
+        self.programs = os.path.dirname(sorted(glob.glob("/usr/lib/postgresql/*/bin/postgres"))[-1])
+        # PostgreSQL refuses to run as root, so it gets another user ID in a namespace of its own.
+        user = ["unshare", "--map-user=1", "--map-group=1"] if os.geteuid() == 0 else []
+        data = os.path.join(self.home, "data")
+        subprocess.run([*user, f"{self.programs}/initdb", "--no-sync", "-A", "trust", "-U", "bench", data], check=True, capture_output=True)
+        settings = ["-c", "fsync=off", "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="]
+        self.launch([*user, f"{self.programs}/postgres", "-D", data, "-p", str(self.port), *settings], "PostgreSQL serves")
+
+    @property
+    def version(self) -> str:
+        return subprocess.run([f"{self.programs}/postgres", "--version"], capture_output=True, text=True).stdout.split()[2]
+
+
 def relayed(stack, directory, addresses, round_trip):
     """Addresses at which the same servers are reached by a longer way: what is sent there and back takes `round_trip` seconds more."""
     ports = [address.rpartition(":")[2] for address in addresses]
@@ -310,4 +329,4 @@ def start(stack, directory, entries, ensemble, round_trip):
     return environment
 
 
-KINDS = {"zookeeper": ZooKeeper, "etcd": Etcd, "redis": Redis, "mariadb": MariaDB}
+KINDS = {"zookeeper": ZooKeeper, "etcd": Etcd, "redis": Redis, "mariadb": MariaDB, "postgresql": PostgreSQL}

@@ -9,6 +9,8 @@ import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.recipes.leader.LeaderLatch;
+import org.apache.curator.framework.recipes.locks.InterProcessMultiLock;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
@@ -61,6 +63,12 @@ public final class CuratorContender {
                 return chain(request);
             case "idle":
                 return new IdleWorkload(this).perform(request);
+            case "queue":
+                return QueueWorkload.perform(this, request);
+            case "sets":
+                return sets(request);
+            case "znodes":
+                return new ZnodesWorkload(session(0), request).perform();
             case "hold":
             case "wait":
                 lock(request.path("path").asText(), 0).acquire();
@@ -118,6 +126,40 @@ public final class CuratorContender {
         return log.answer(System.nanoTime() - begin, times);
     }
 
+    /** One set of free locks, which is acquired and released repeatedly. */
+    private Object sets(JsonNode request) throws Exception {
+        List<String> paths = new ArrayList<>();
+        for (int number = 0; number < request.path("locks").asInt(1); number++) {
+            paths.add(request.path("path").asText() + "/key-" + number);
+        }
+        InterProcessMultiLock lock = new InterProcessMultiLock(session(0), paths);
+        int cycles = request.path("cycles").asInt(1);
+        long begin = 0;
+        // The first cycle creates the paths.
+        for (int cycle = -1; cycle < cycles; cycle++) {
+            if (cycle == 0) {
+                begin = System.nanoTime();
+            }
+            lock.acquire();
+            lock.release();
+        }
+        return Map.of("grants", cycles * paths.size(), "elapsed_ns", System.nanoTime() - begin);
+    }
+
+    /** Waits for the lock or the leadership. Closing the result releases it. */
+    private AutoCloseable enter(JsonNode request, int session) throws Exception {
+        String path = request.path("path").asText();
+        if (request.path("recipe").path("kind").asText().equals("election")) {
+            LeaderLatch latch = new LeaderLatch(session(session), path);
+            latch.start();
+            latch.await();
+            return latch;
+        }
+        InterProcessMutex mutex = lock(path, session);
+        mutex.acquire();
+        return mutex::release;
+    }
+
     /** Threads that all want one lock, again and again. */
     private Object contend(JsonNode request) throws Exception {
         int contenders = request.path("contenders").asInt(8);
@@ -152,23 +194,21 @@ public final class CuratorContender {
         String path = request.path("path").asText();
         GrantLog log = new GrantLog(depth + 1, depth + 1);
         session(count - 1);
-        InterProcessMutex head = lock(path, 0);
-        head.acquire();
+        AutoCloseable head = enter(request, 0);
         log.granted(0, 0, System.nanoTime());
         CountDownLatch done = new CountDownLatch(depth);
         for (int index = 1; index <= depth; index++) {
             int number = index;
             CuratorFramework session = session(number % count);
-            InterProcessMutex mutex = lock(path, number % count);
             log.run(done, () -> {
                 long entered = System.nanoTime();
-                mutex.acquire();
+                AutoCloseable grant = enter(request, number % count);
                 log.granted(number, number, entered);
                 for (int trip = 0; trip < roundTrips; trip++) {
                     session.checkExists().forPath(path);
                 }
                 log.releases();
-                mutex.release();
+                grant.close();
             });
             // One by one, so that the order is known.
             awaitLength(path, number + 1);
@@ -176,7 +216,7 @@ public final class CuratorContender {
         Thread.sleep(request.path("settle_ms").asInt(300));
         long begin = System.nanoTime();
         log.releases();
-        head.release();
+        head.close();
         done.await();
         return log.answer(System.nanoTime() - begin, null);
     }

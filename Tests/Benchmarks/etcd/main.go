@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
@@ -60,6 +61,14 @@ func (h leaseHolder) roundTrip(path string) {
 	must(err)
 }
 
+// Acquires many locks, and keeps them until the process ends.
+func holdMany(r request) *answer {
+	holders := connect(etcd{}, r.Sessions, r.Sessions)
+	return timeCalls(r.Locks, 64, func(number int) {
+		holders[number%len(holders)].acquire(fmt.Sprintf("%s/held-%d-lock", r.Path, number))
+	})
+}
+
 func awaitLength(path string, length int) {
 	for {
 		found, err := client(0).Get(background, path+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
@@ -75,5 +84,6 @@ func main() {
 	ttl, servers = int(timeout.Seconds()), addresses
 	serve(etcd{}, map[string]func(request) *answer{
 		"keys": keys, "arrivals": arrivals, "fleet": fleet, "recovery": recovery, "idle": idle,
+		"chain": chainOfLocksOrLeaders, "hold-many": holdMany,
 	})
 }

@@ -3,6 +3,7 @@
 #include "keys.h"
 #include "protocol.h"
 #include "queue.h"
+#include "znodes.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -207,6 +208,36 @@ static void cycle_leaving_behind(cycler *first, long cycles, run *r) {
     sem_wait(&r->step);
 }
 
+// Acquires and releases a free lock on the calling thread, and returns how long that took.
+static int64_t cycle_once(contender *c, run *r) {
+    enter(c);
+    sem_wait(&r->step);
+    leave(c);
+    sem_wait(&r->step);
+    return now() - c->entered_at;
+}
+
+// Takes each of several free locks once, pauses, and starts again.
+static void revisit(const char *request, const char *path) {
+    int locks = request_number(request, "locks", 1);
+    run r;
+    begin(&r, locks * request_number(request, "cycles", 1));
+    contender *all = contenders(locks, 1, path, &r);
+    for (int i = 0; i < locks; i++) {
+        snprintf(all[i].directory, sizeof all[i].directory, "%s-%d", path, i);
+        make_directory(all[i].session, all[i].directory);
+        all[i].granted = all[i].released = wake;
+        cycle_once(&all[i], &r);
+    }
+    int64_t start = now();
+    for (; r.grants < r.expected; r.grants++) {
+        if (r.grants % locks == 0) usleep(1000 * request_number(request, "pause_ms", 0));
+        r.times[r.count++] = cycle_once(&all[r.grants % locks], &r);
+    }
+    finish(&r, now() - start, 0);
+    free(all);
+}
+
 // One lock: by a thread that waits for the answers, as the user of a lock does. More: by callbacks alone.
 static void cycle(const char *request, const char *path) {
     int locks = request_number(request, "locks", 1);
@@ -230,13 +261,7 @@ static void cycle(const char *request, const char *path) {
     if (locks == 1 && leaves_behind) {
         cycle_leaving_behind(&all[0], cycles, &r);
     } else if (locks == 1) {
-        for (long i = 0; i < cycles; i++) {
-            enter(&all[0].contender);
-            sem_wait(&r.step);
-            leave(&all[0].contender);
-            sem_wait(&r.step);
-            r.times[i] = now() - all[0].contender.entered_at;
-        }
+        for (long i = 0; i < cycles; i++) r.times[i] = cycle_once(&all[0].contender, &r);
     } else {
         for (int i = 0; i < locks; i++) enter(&all[i].contender);
         sem_wait(&r.done);
@@ -265,6 +290,8 @@ int main(int count, char **arguments) {
         if (!strcmp(workload, "cycle")) cycle(line, path);
         else if (!strcmp(workload, "contend")) contend(line, path);
         else if (!strcmp(workload, "chain")) chain(line, path);
+        else if (!strcmp(workload, "revisit")) revisit(line, path);
+        else if (!strcmp(workload, "znodes")) use_znodes(session(0), line, path);
         else if (!strcmp(workload, "keys")) lock_new_keys(session(0), line, path);
         else reply_error("no such workload here");
     }

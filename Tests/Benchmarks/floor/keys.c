@@ -9,9 +9,8 @@
 // A transaction has the writes of at most `group_size` tasks, or deletes at most that many unused key paths.
 enum { group_size = 32, path_size = 256 };
 
-// These are as long as the package's znode name and owner record.
+// As long as the package's znode name.
 static const char contender_name[] = "_c_01234567-89ab-cdef-0123-456789abcdef-lock-";
-static const char owner_record[] = "{\"entered\":1790000000000,\"host\":\"some-host\",\"pid\":12345}";
 
 typedef struct task {
     // The keys that remain are those from `key` up to `end`.
@@ -77,7 +76,7 @@ static void add_entry(transaction *t, task *each, bool reads_token) {
     zoo_create_op_init(&t->operations[t->count++], each->node, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL, NULL, 0);
     if (reads_token) zoo_set_op_init(&t->operations[t->count++], each->node, "", 0, -1, &t->stat);
     zoo_delete_op_init(&t->operations[t->count++], each->node, -1);
-    zoo_create_op_init(&t->operations[t->count++], each->node, owner_record, sizeof owner_record - 1, &ZOO_OPEN_ACL_UNSAFE,
+    zoo_create_op_init(&t->operations[t->count++], each->node, owner_record, strlen(owner_record), &ZOO_OPEN_ACL_UNSAFE,
                        ZOO_EPHEMERAL, NULL, 0);
 }
 

@@ -21,6 +21,7 @@ void loop_leave(zhandle_t *);
 #define zoo_adelete(session, ...) LOOP_CALL(session, zoo_adelete(session, __VA_ARGS__))
 #define zoo_aexists(session, ...) LOOP_CALL(session, zoo_aexists(session, __VA_ARGS__))
 #define zoo_aget(session, ...) LOOP_CALL(session, zoo_aget(session, __VA_ARGS__))
+#define zoo_aset(session, ...) LOOP_CALL(session, zoo_aset(session, __VA_ARGS__))
 #define zoo_awget(session, ...) LOOP_CALL(session, zoo_awget(session, __VA_ARGS__))
 #define zoo_aget_children(session, ...) LOOP_CALL(session, zoo_aget_children(session, __VA_ARGS__))
 #define zoo_amulti(session, ...) LOOP_CALL(session, zoo_amulti(session, __VA_ARGS__))

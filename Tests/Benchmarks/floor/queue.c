@@ -7,6 +7,7 @@
 #include <string.h>
 
 bool trusts_event, arms_itself;
+const char owner_record[] = "{\"entered\":1790000000000,\"host\":\"some-host\",\"pid\":12345}";
 
 // As long a name as Curator's and ours.
 static const char name[] = "_c_01234567-89ab-cdef-0123-456789abcdef-lock-";
@@ -121,12 +122,29 @@ static void created(int rc, const char *value, const struct Stat *stat, const vo
     snprintf(c->own, sizeof c->own, "%s", value);
 }
 
+static void created_with_witness(int rc, const void *context) {
+    if (rc != ZOK) fail((contender *)context, rc);
+}
+
+// Like the package, this first creates and deletes a placeholder, and writes to it to learn the fencing token.
+static int create_with_witness(contender *c, const char *prefix) {
+    snprintf(c->witness, sizeof c->witness, "%s/_w_01234567-89ab-cdef-0123-%012d-lock-2147483647", c->directory, c->index);
+    zoo_create_op_init(&c->operations[0], c->witness, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL, NULL, 0);
+    zoo_set_op_init(&c->operations[1], c->witness, "", 0, -1, &c->stat);
+    zoo_delete_op_init(&c->operations[2], c->witness, -1);
+    c->operations[3] = c->operations[0];
+    zoo_create_op_init(&c->operations[4], prefix, owner_record, strlen(owner_record), &ZOO_OPEN_ACL_UNSAFE,
+                       ZOO_EPHEMERAL | ZOO_SEQUENCE, c->own, sizeof c->own);
+    return zoo_amulti(c->session, 5, c->operations, c->results, created_with_witness, c);
+}
+
 void enter(contender *c) {
     char path[256];
     snprintf(path, sizeof path, "%s/%s", c->directory, name);
     c->entered_at = now();
     c->has_waited = false;
-    int rc = zoo_acreate2(c->session, path, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL | ZOO_SEQUENCE, created, c);
+    int rc = arms_itself ? create_with_witness(c, path)
+                         : zoo_acreate2(c->session, path, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL | ZOO_SEQUENCE, created, c);
     if (rc == ZOK) rc = zoo_aget_children(c->session, c->directory, 0, listed, c);
     if (rc != ZOK) fail(c, rc);
 }
@@ -139,11 +157,12 @@ static void deleted(int rc, const void *context) {
 
 void leave(contender *c) {
     int rc;
-    if (arms_itself && c->has_waited) {
+    if (arms_itself) {
         int length = snprintf(c->record, sizeof c->record, "zookeeper-locks 1 %s", strrchr(c->own, '/') + 1);
         zoo_delete_op_init(&c->operations[0], c->own, -1);
-        zoo_set_op_init(&c->operations[1], c->directory, c->record, length, -1, NULL);
-        rc = zoo_amulti(c->session, 2, c->operations, c->results, deleted, c);
+        zoo_delete_op_init(&c->operations[1], c->witness, -1);
+        zoo_set_op_init(&c->operations[2], c->directory, c->record, length, -1, NULL);
+        rc = zoo_amulti(c->session, c->has_waited ? 3 : 2, c->operations, c->results, deleted, c);
     } else {
         rc = zoo_adelete(c->session, c->own, -1, deleted, c);
     }

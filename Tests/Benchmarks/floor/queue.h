@@ -26,8 +26,11 @@ struct contender {
     char forerunner[256];
     // Nobody is ahead of the predecessor; and it is gone.
     bool knows_head, is_next, has_waited;
-    zoo_op_t operations[2];
-    zoo_op_result_t results[2];
+    // An armed contender has a witness, as in the package.
+    char witness[256];
+    zoo_op_t operations[5];
+    zoo_op_result_t results[5];
+    struct Stat stat;
     char record[256];
     // What a request could not do; 0 if all went well. The benchmark is void then.
     int failure;
@@ -47,6 +50,8 @@ extern bool trusts_event;
 // Asks for all that this library's protocol asks for, which makes sure of it: the own node and the one ahead of the predecessor are watched too,
 // the parent is read when that one goes, and whoever has waited leaves word there. What of its cost is due to the requests, this tells.
 extern bool arms_itself;
+// As long as the package's owner record.
+extern const char owner_record[];
 
 // One round trip: the create and the list go out together.
 void enter(contender *);

@@ -24,6 +24,10 @@ type request struct {
 	Waiters    int     `json:"waiters"`
 	Seconds    float64 `json:"seconds"`
 	Rate       float64 `json:"rate"`
+	Count      int     `json:"count"`
+	BatchSize  int     `json:"batch_size"`
+	IsCached   bool    `json:"is_cached"`
+	Recipe     struct{ Kind string }
 
 	keysRequest
 	recoveryRequest
@@ -75,6 +79,11 @@ func serve(l library, own map[string]func(request) *answer) {
 	for name, workload := range own {
 		workloads[name] = workload
 	}
+	respond(workloads)
+}
+
+// Responds to requests for the given workloads until standard input ends.
+func respond(workloads map[string]func(request) *answer) {
 	requests := bufio.NewScanner(os.Stdin)
 	requests.Buffer(nil, 1<<24)
 	answers := json.NewEncoder(os.Stdout)

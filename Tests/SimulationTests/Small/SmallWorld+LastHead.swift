@@ -36,7 +36,8 @@ extension SmallWorld {
                 continue
             }
             let predecessor = Name(wait.predecessor.string)
-            let other = blocker(of: contender.machine.policy, Name(wait.own.name)) { $0.name == predecessor }
+            let watched = wait.earlierReaders.map { Name($0.string) } + [predecessor]
+            let other = blocker(of: contender.machine.policy, Name(wait.own.name)) { watched.contains($0.name) }
             if let other { return "c\(index) takes \(predecessor.string) for the head, but \(other.string) is ahead" }
         }
         return nil

@@ -100,6 +100,8 @@ extension SmallWorld {
             hash.add(7)
             add(wait.own, to: &hash)
             add(wait.predecessor.string, to: &hash)
+            hash.add(wait.earlierReaders.count)
+            for reader in wait.earlierReaders { add(reader.string, to: &hash) }
             if let forerunner = wait.secondPredecessor { add(forerunner.string, to: &hash) } else { hash.add(1) }
             hash.add(wait.requiredLastHead.map { Int(wait.predecessor.sequence.rawValue - $0.sequence.rawValue) } ?? -1)
             for flag in [wait.predecessorIsHead, wait.predecessorIsGone, wait.isReadingParent] { hash.add(flag) }

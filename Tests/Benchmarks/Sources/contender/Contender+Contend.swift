@@ -33,8 +33,10 @@ extension Contender {
         let clients = try await sessions.first(request.sessions ?? 8)
         let (depth, roundTrips) = (request.depth ?? 10, request.roundTrips ?? 0)
         let log = GrantLog(contenders: depth + 1)
+        let isElection = request.recipe?.kind == .election
         let head = try await clients[0].lock(request.path).acquire()
         log.granted(head.fencingToken, to: 0, turn: 0, enteredAt: .now)
+        let length = isElection ? try await QueueLength(ofSingleContenderAt: request.path, clients[0]) : nil
         return try await withThrowingTaskGroup { group in
             let (entries, entered) = AsyncStream.makeStream(of: Void.self)
             var positions = entries.makeAsyncIterator()
@@ -44,14 +46,17 @@ extension Contender {
                 group.addTask {
                     let begin = ContinuousClock.now
                     let signalEntered = Once { entered.yield() }
-                    let lease = try await lock.acquire(onPosition: { _ in signalEntered() })
+                    let lease =
+                        isElection
+                        ? try await client.election(request.path).campaign()
+                        : try await lock.acquire(onPosition: { _ in signalEntered() })
                     log.granted(lease.fencingToken, to: number, turn: number, enteredAt: begin)
                     for _ in 0..<roundTrips { _ = try await client.exists(lock.path) }
                     log.recordRelease()
                     await lease.release()
                 }
                 // Enqueue the waiters one at a time so that their order is known.
-                await positions.next()
+                if let length { try await length.wait(for: number + 1) } else { await positions.next() }
             }
             try await Task.sleep(for: .milliseconds(request.settleMs ?? 300))
             let start = ContinuousClock.now

@@ -54,6 +54,15 @@ extension Contender {
         return Response(grants: 1)
     }
 
+    /// Acquires many locks, and holds them until the process exits.
+    static func holdMany(_ request: Request, _ sessions: Sessions) async throws -> Response {
+        let clients = try await sessions.first(request.sessions ?? 8)
+        return try await timeCalls(request.locks ?? 1, tasks: 64) { number in
+            let lock = try clients[number % clients.count].lock("\(request.path)/held-\(number)-lock")
+            await HeldLeases.shared.keep(try await lock.acquire())
+        }
+    }
+
     static func residentBytes() -> Int {
         guard let file = fopen("/proc/self/statm", "r") else { return 0 }
         defer { fclose(file) }
@@ -64,7 +73,7 @@ extension Contender {
         return (fields.count > 1 ? Int(fields[1]) ?? 0 : 0) * Int(sysconf(Int32(_SC_PAGESIZE)))
     }
 
-    private static func cpuTime() -> Int64 {
+    static func cpuTime() -> Int64 {
         var time = timespec()
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time)
         return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)

@@ -58,6 +58,14 @@ struct Contender {
         case .chain: try await chain(request, sessions)
         case .idle: try await idle(request, sessions)
         case .hold, .wait: try await take(request, sessions)
+        case .holdMany: try await holdMany(request, sessions)
+        case .queue: try await queue(request, sessions)
+        case .sets: try await sets(request, sessions)
+        case .once: try await once(request, sessions)
+        case .batches: try await batches(request, sessions)
+        case .jobs: try await jobs(request, sessions)
+        case .idleJobs: try await idleJobs(request, sessions)
+        case .znodes: try await znodes(request, sessions)
         }
     }
 }

@@ -2,10 +2,10 @@ import Synchronization
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The recipe that the `demand`, `fleet` and `recovery` workloads call; see PROTOCOL.md.
+/// The recipe that a workload calls; see PROTOCOL.md.
 struct Recipe: Codable {
     enum Kind: String, Codable {
-        case lock, keyed, readWrite = "read-write", semaphore, batch, turns, multi, striped, once
+        case lock, keyed, readWrite = "read-write", semaphore, batch, turns, multi, striped, once, election
     }
 
     var kind: Kind
@@ -14,6 +14,8 @@ struct Recipe: Codable {
     var bodySeconds: Double?
     /// If `nil`, a call does not wait for other contenders.
     var timeoutSeconds: Double?
+    /// If `true`, a call for one lock waits without a timeout, and therefore joins even a long queue on the servers.
+    var waitsIndefinitely: Bool?
     /// When a deadline cancels the call, including its body.
     var cancelSeconds: Double?
     /// The pause before a batch claim that waits tries again.
@@ -62,7 +64,9 @@ final class RecipeCaller: Sendable {
         let weight = writes ? capacity : 1
 
         func run(_ lock: some Lockable) async throws -> Double {
-            if let timeout { return try await lock.withLock(timeout: timeout) { _ in try await body(keys, weight) } }
+            if timeout != nil || recipe.waitsIndefinitely == true {
+                return try await lock.withLock(timeout: timeout) { _ in try await body(keys, weight) }
+            }
             return try await lock.withLockIfAvailable { _ in try await body(keys, weight) } ?? 0
         }
 
@@ -88,7 +92,9 @@ final class RecipeCaller: Sendable {
             return try await lock.withLocks(timeout: timeout ?? .zero) { _ in try await body(keys) }
         case .striped:
             let lock = try client.stripedLock(path, stripes: 1024, options: .init(maximumHold: hold))
-            return try await lock.withLock(keys[0], timeout: timeout ?? .zero) { _ in try await body(keys) }
+            return try await lock.withLocks(keys, timeout: timeout ?? .zero) { _ in try await body(keys) }
+        case .election:
+            return try await client.election(first).withLeadership(timeout: timeout) { _ in try await body(keys) }
         case .once:
             let once = try client.runOnce(first, options: .init(maximumHold: hold))
             return try await once.value(as: Double.self, timeout: timeout ?? .zero) { _ in try await body(keys) }

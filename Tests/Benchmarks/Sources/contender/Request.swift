@@ -4,6 +4,9 @@ import ZooKeeperLocks
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
         case cycle, revisit, keys, arrivals, demand, fleet, recovery, backlog, contend, chain, idle, hold, wait
+        case queue, sets, once, batches, jobs, znodes
+        case idleJobs = "idle-jobs"
+        case holdMany = "hold-many"
     }
 
     var workload: Workload
@@ -47,6 +50,16 @@ struct Request: Codable, Sendable {
     var keys: [String]?
     /// If `true`, the response has no times, whose encoding would otherwise count as part of the work.
     var omitsTimes: Bool?
+    /// The number of items, jobs or znodes.
+    var count: Int?
+    var batchSize: Int?
+    /// If `true`, the results of `RunOnce` are stored before the timed calls.
+    var isCached: Bool?
+    var operation: ZnodeOperation?
+
+    enum ZnodeOperation: String, Codable {
+        case reads, writes, watches, listings
+    }
 
     enum Release: String, Codable {
         case background

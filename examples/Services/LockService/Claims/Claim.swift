@@ -6,7 +6,6 @@ struct Claim: Sendable {
     enum State: Sendable {
         case waiting(ahead: Int?)
         case held(Lease)
-        case ended(EndReason)
     }
 
     /// Why a claim has ended.
@@ -43,6 +42,8 @@ struct Claim: Sendable {
     var state = State.waiting(ahead: nil)
     /// The task that acquires the lock.
     var wait: Task<Lease, any Error>?
+    /// The task that ends the claim if it is not renewed.
+    var expiry: Task<Void, Never>?
     /// When the claim expires unless it is renewed.
     var expiresAt: ContinuousClock.Instant
     /// The latest end of any `certainFor` that was sent to the client; `nil` until a response says that it holds the
@@ -58,12 +59,14 @@ struct Claim: Sendable {
     /// The continuations to notify of the next state change.
     var watchers: [UUID: AsyncStream<Void>.Continuation] = [:]
 
-    var isAlive: Bool { if case .ended = state { false } else { true } }
-
     /// How much of the promised time is left.
     var promisedTime: Duration { promisedUntil.map { max(.zero, $0 - .now) } ?? .zero }
 
-    func accepts(_ secret: String) -> Bool {
+    var key: Key { Key(lock: lock, id: id, secret: secret) }
+}
+
+extension Claim.Key {
+    func hasSecret(_ secret: String) -> Bool {
         let one = Array(self.secret.utf8)
         let other = Array(secret.utf8)
         guard one.count == other.count else { return false }

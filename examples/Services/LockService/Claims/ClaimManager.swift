@@ -27,10 +27,9 @@ actor ClaimManager: Service {
     private let metrics: ServiceMetrics
     private let logger: Logger
     private var claims: [String: Claim] = [:]
+    private var claimCountsByUser: [String: Int] = [:]
+    private var ended: EndedClaims = EndedClaims()
     private(set) var isShuttingDown = false
-
-    /// How long an ended claim is retained, so that its client can find out why it ended.
-    private static let retention = Duration.seconds(300)
 
     init(instance: String, store: LockStore, limits: Limits, metrics: ServiceMetrics, logger: Logger) {
         self.instance = instance
@@ -53,7 +52,7 @@ actor ClaimManager: Service {
     /// promise exceeds the session's lease, so this takes less than one session timeout.
     private func drain() async {
         isShuttingDown = true
-        let active = claims.values.filter(\.isAlive)
+        let active = Array(claims.values)
         for claim in active { claims[claim.id]?.isShuttingDown = true }
         let promised = active.map(\.promisedTime).filter { $0 > .zero }
         if let longest = promised.max() {
@@ -67,7 +66,7 @@ actor ClaimManager: Service {
     }
 
     private func endAfterPromisedTime(_ id: String) async {
-        while let claim = claims[id], claim.isAlive, claim.promisedTime > .zero {
+        while let claim = claims[id], claim.promisedTime > .zero {
             await change(of: id, within: claim.promisedTime)
         }
         await end(id, .shutDown)
@@ -82,9 +81,8 @@ actor ClaimManager: Service {
         _ lock: String, owner: String, user: String, lifetime: Duration, wait: Duration
     ) async throws(RequestError) -> Claim {
         guard !isShuttingDown else { throw .ended(.shutDown) }
-        let active = claims.values.filter(\.isAlive)
-        guard active.count < limits.claims else { throw .tooMany("\(active.count) claims on this instance") }
-        let own = active.filter { $0.user == user }.count
+        guard claims.count < limits.claims else { throw .tooMany("\(claims.count) claims on this instance") }
+        let own = claimCountsByUser[user, default: 0]
         guard own < limits.claimsOfOneUser else { throw .tooMany("\(own) claims by \(user)") }
         var generator = SystemRandomNumberGenerator()
         let secret = (0..<4).map { _ in String(generator.next() as UInt64, radix: 36) }.joined()
@@ -92,8 +90,9 @@ actor ClaimManager: Service {
         claims[id] = Claim(
             id: id, lock: lock, owner: owner, user: user, secret: secret, lifetime: lifetime, expiresAt: .now + lifetime
         )
+        claimCountsByUser[user] = own + 1
         Task { await hold(id, lock, owner: owner) }
-        Task { await monitorExpiry(id) }
+        claims[id]?.expiry = Task { await monitorExpiry(id) }
         let entered = try await claim(Claim.Key(lock: lock, id: id, secret: secret), wait: wait)
         guard Task.isCancelled else { return entered }
         await end(id, .disconnected)
@@ -118,7 +117,10 @@ actor ClaimManager: Service {
 
     /// Releases the lock or leaves its queue. This is idempotent, so a client can safely retry.
     func release(_ key: Claim.Key) async throws(RequestError) {
-        await end(try find(key).id, .released)
+        do { _ = try activeClaim(key) } catch {
+            guard case .ended = error else { throw error }
+        }
+        await end(key.id, .released)
     }
 
     var counts: (waiting: Int, held: Int) {
@@ -126,7 +128,6 @@ actor ClaimManager: Service {
             switch claim.state {
             case .waiting: counts.0 += 1
             case .held: counts.1 += 1
-            case .ended: break
             }
         }
     }
@@ -134,16 +135,19 @@ actor ClaimManager: Service {
     /// How many requests are waiting for a change of a claim.
     var longPolls: Int { claims.values.reduce(0) { $0 + $1.polls.count } }
 
-    private func find(_ key: Claim.Key) throws(RequestError) -> Claim {
-        guard let claim = claims[key.id], claim.lock == key.lock else { throw .unknown }
-        guard claim.accepts(key.secret) else { throw .wrongSecret }
-        return claim
+    private func activeClaim(_ key: Claim.Key) throws(RequestError) -> Claim {
+        if let claim = claims[key.id] {
+            try authorize(key, for: claim.key)
+            return claim
+        }
+        guard let record = ended.find(key.id, at: .now) else { throw .unknown }
+        try authorize(key, for: record.key)
+        throw .ended(record.reason)
     }
 
-    private func activeClaim(_ key: Claim.Key) throws(RequestError) -> Claim {
-        let claim = try find(key)
-        if case .ended(let end) = claim.state { throw .ended(end) }
-        return claim
+    private func authorize(_ key: Claim.Key, for actual: Claim.Key) throws(RequestError) {
+        guard key.lock == actual.lock else { throw .unknown }
+        guard actual.hasSecret(key.secret) else { throw .wrongSecret }
     }
 
     /// Extends the claim's lifetime and, if it holds the lock, its promised time. A shutdown extends neither.
@@ -175,7 +179,7 @@ actor ClaimManager: Service {
 
     private func hold(_ id: String, _ lock: String, owner: String) async {
         // The claim may have ended before this task started.
-        guard claims[id]?.isAlive == true else { return }
+        guard claims[id] != nil else { return }
         let start = ContinuousClock.now
         let wait = Task { [store] in
             try await store.acquire(lock, owner: owner) { ahead in Task { await self.moved(id, ahead: ahead) } }
@@ -184,7 +188,7 @@ actor ClaimManager: Service {
         do {
             let lease = try await wait.value
             if claims[id]?.isDisconnected == true { await end(id, .disconnected) }
-            guard claims[id]?.isAlive == true else { return await lease.release() }
+            guard claims[id] != nil else { return await lease.release() }
             set(id, .held(lease))
             metrics.granted(after: .now - start)
             // The stream ends when the lease is released or lost.
@@ -209,17 +213,20 @@ actor ClaimManager: Service {
     }
 
     private func end(_ id: String, _ end: Claim.EndReason, cause: String? = nil) async {
-        guard let claim = claims[id], claim.isAlive else { return }
-        set(id, .ended(end))
+        guard let claim = claims.removeValue(forKey: id) else { return }
+        claimCountsByUser[claim.user]? -= 1
+        ended.add(claim.key, reason: end, at: .now)
+        claim.watchers.values.forEach { $0.yield() }
         metrics.ended(end)
         logger.report(end, of: claim, cause: cause)
         claim.wait?.cancel()
+        claim.expiry?.cancel()
         if case .held(let lease) = claim.state { await lease.release() }
     }
 
-    /// Ends the claim if it is not renewed in time, and removes it after the retention period.
+    /// Ends the claim if it is not renewed in time.
     private func monitorExpiry(_ id: String) async {
-        while let claim = claims[id], claim.isAlive {
+        while let claim = claims[id] {
             let due = claim.polls.values.reduce(claim.expiresAt) { max($0, $1 + claim.lifetime) }
             guard due <= .now else {
                 // Check again within one lifetime, because the deadline moves earlier when a long poll returns early.
@@ -228,8 +235,6 @@ actor ClaimManager: Service {
             }
             await end(id, isShuttingDown ? .shutDown : .notRenewed)
         }
-        try? await Task.sleep(for: Self.retention)
-        claims[id] = nil
     }
 
     private func change(of id: String, within limit: Duration) async {

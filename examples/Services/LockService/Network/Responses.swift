@@ -65,7 +65,7 @@ extension ClaimManager.RequestError {
             HTTPError(
                 .notFound,
                 message:
-                    "no such claim on this lock, or it ended more than five minutes ago: check the lock name in the URL"
+                    "no such claim on this lock, or it ended too long ago: check the lock name in the URL"
             )
         case .wrongSecret:
             HTTPError(

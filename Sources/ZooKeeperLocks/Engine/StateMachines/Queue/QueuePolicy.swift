@@ -86,12 +86,6 @@ struct QueuePolicy: Hashable, Sendable {
         claim == .read || predecessor.claim != .write
     }
 
-    /// Returns whether the last head may show that `predecessor` is the head. That is unsafe behind a writer, whose
-    /// deletion can be a downgrade. It is useless behind readers, which do not leave in order.
-    func watchesSecondPredecessor(of predecessor: ContenderName) -> Bool {
-        claim == .read || predecessor.claim == .exclusive
-    }
-
     /// Returns whether to create a missing path again after this many consecutive attempts. A temporary path disappears
     /// only when another contender has finished, so there is no limit for it.
     func createsPathAgain(after attempts: Int) -> Bool {

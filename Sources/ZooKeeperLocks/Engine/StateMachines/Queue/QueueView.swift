@@ -32,7 +32,11 @@ struct QueueView: Hashable, Sendable {
     var ahead = 0
     /// The nearest contender ahead that blocks this one, if any.
     var predecessor: ContenderName?
-    /// The next blocking contender ahead of the predecessor, or `nil` if there is none or watching it would not help.
+    /// The readers directly ahead of a predecessor that is a reader too, in queue order. Readers leave in any order, so a
+    /// writer watches them all, and the other properties treat them as part of the predecessor.
+    var earlierReaders: [ContenderName] = []
+    /// The next blocking contender ahead of the predecessor, or `nil` if there is none or watching it would not help. A
+    /// predecessor that may downgrade takes this role itself, because only its own record rules that out.
     var secondPredecessor: ContenderName?
     /// The earliest last head which shows that the predecessor is the head once the second predecessor has been deleted, or
     /// `nil` if that deletion shows it by itself.
@@ -45,6 +49,9 @@ struct QueueView: Hashable, Sendable {
     var unsatisfiableReason: UnsatisfiableReason?
     /// Whether any contender is queued behind this one, and so may believe that this one is still waiting.
     var hasFollowers = false
+
+    /// The longest run of readers that a writer watches. Behind a longer one, it lists the queue again.
+    static let maximumWatchedReaders: Int = 32
 
     /// Creates the view of a contender that is alone in its queue.
     init(head: ContenderName) { self.head = head }
@@ -59,7 +66,12 @@ struct QueueView: Hashable, Sendable {
         self.ahead = ahead.count
         head = ahead.first ?? own
         hasFollowers = queue.contenders.count > ahead.count + 1
-        findBlockers(of: own, ahead, in: queue, policy, injectedBugs)
+        if policy.isSemaphore {
+            countPermits(of: own, ahead, in: queue, policy, injectedBugs)
+        } else if !ahead.isEmpty {
+            let candidates = policy.claim == .read ? queue.possibleWriters(aheadOf: own) : ahead
+            findBlockers(among: candidates, policy, injectedBugs)
+        }
         // No contender can be ahead of the one that created the path.
         if own.sequence.rawValue != 0, !injectedBugs.ignoresWitnesses { block(by: queue.unmatchedWitnesses) }
     }
@@ -77,47 +89,55 @@ struct QueueView: Hashable, Sendable {
         }
     }
 
-    /// Applies the policy to the listed contenders that are `ahead` of `own`.
+    /// Finds the listed contenders that block a lock's contender, and whose deletions show when the lock is free.
     private mutating func findBlockers(
+        among candidates: ArraySlice<ContenderName>, _ policy: QueuePolicy, _ injectedBugs: InjectedBugs
+    ) {
+        var blockers = candidates.reversed().lazy.filter { policy.isBlocked(by: $0, injectedBugs: injectedBugs) }
+            .makeIterator()
+        guard let predecessor = blockers.next() else { return }
+        self.predecessor = predecessor
+        var second = blockers.next()
+        while predecessor.claim == .read, let reader = second, reader.claim == .read {
+            guard policy.claim == .write, earlierReaders.count + 1 < Self.maximumWatchedReaders else {
+                earlierReaders = []
+                grantCondition = .afterPredecessor(isHead: false)
+                return
+            }
+            earlierReaders.insert(reader, at: 0)
+            second = blockers.next()
+        }
+
+        grantCondition = .afterPredecessor(isHead: second == nil && policy.isConclusive(predecessor))
+        // A predecessor that was first in the listing may not have waited, and would then record nothing.
+        guard let second else { return }
+        let last = policy.isConclusive(predecessor) ? second : predecessor
+        secondPredecessor = last
+        // Without another listing, only the last head can show that a third blocking contender has left, or that a writer
+        // has not downgraded.
+        requiredLastHead = policy.isConclusive(last) ? blockers.next() : last
+    }
+
+    /// Counts the permits of the listed contenders that are `ahead` of a semaphore's contender.
+    private mutating func countPermits(
         of own: ContenderName, _ ahead: ArraySlice<ContenderName>, in queue: QueueListing, _ policy: QueuePolicy,
         _ injectedBugs: InjectedBugs
     ) {
-        let candidates = policy.claim == .read ? queue.possibleWriters(aheadOf: own) : ahead
-        for contender in candidates.reversed() where policy.isBlocked(by: contender, injectedBugs: injectedBugs) {
-            if predecessor == nil {
-                predecessor = contender
-            } else if secondPredecessor == nil, policy.isConclusive(contender) {
-                secondPredecessor = contender
-            } else {
-                // This is the third blocking contender, or a writer in second place whose deletion may be a downgrade.
-                // Without another listing, only the last head can show that it has left.
-                secondPredecessor = secondPredecessor ?? contender
-                requiredLastHead = contender
-                break
-            }
-        }
-        guard let predecessor else { return }
-
-        if let permits = policy.permits {
-            // A semaphore is granted only by a listing, so it has no use for the last head.
-            secondPredecessor = nil
-            let reserve = policy.reserve(in: queue.numberedZero.filter { $0.precedes(own) })
-            // If the contenders ahead request more permits than exist, the last of them is also waiting and will touch
-            // its znode when it is granted. The reserve is left out of this sum, because it can be inserted ahead of
-            // contenders that already hold permits.
-            let requested = queue.permits(ofFirst: ahead.count, policy) - reserve
-            if requested + reserve + policy.weight(own) <= permits {
-                grantCondition = .now
-            } else if requested <= permits, !injectedBugs.watchesOnlyLastHolder {
-                grantCondition = .afterEnoughReleases
-            } else {
-                grantCondition = .afterPredecessor(isHead: false)
-            }
-            unsatisfiableReason = policy.unsatisfiableReason(own, behind: ahead, reserve: reserve)
+        predecessor = ahead.last
+        guard predecessor != nil, let permits = policy.permits else { return }
+        let reserve = policy.reserve(in: queue.numberedZero.filter { $0.precedes(own) })
+        // If the contenders ahead request more permits than exist, the last of them is also waiting and will touch
+        // its znode when it is granted. The reserve is left out of this sum, because it can be inserted ahead of
+        // contenders that already hold permits.
+        let requested = queue.permits(ofFirst: ahead.count, policy) - reserve
+        if requested + reserve + policy.weight(own) <= permits {
+            grantCondition = .now
+        } else if requested <= permits, !injectedBugs.watchesOnlyLastHolder {
+            grantCondition = .afterEnoughReleases
         } else {
-            grantCondition = .afterPredecessor(isHead: secondPredecessor == nil && policy.isConclusive(predecessor))
-            if !policy.watchesSecondPredecessor(of: predecessor) { secondPredecessor = nil }
+            grantCondition = .afterPredecessor(isHead: false)
         }
+        unsatisfiableReason = policy.unsatisfiableReason(own, behind: ahead, reserve: reserve)
     }
 
     var summary: Ahead {

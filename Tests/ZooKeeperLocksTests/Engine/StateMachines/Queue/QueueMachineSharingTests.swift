@@ -165,11 +165,38 @@ import ZooKeeper
         var harness = entered(.write, behind: [writer])
         harness.send(.watched(writer, .success(())))
         harness.send(.watched(name(5, .write, isOwn: true), .success(())))
-        #expect(harness.send(.changed(writer, .deleted)) == [.list(step: 2)])
+        #expect(harness.send(.changed(writer, .deleted)) == [.readParent(step: 2), .list(step: 2)])
         // The writer has downgraded to a reader.
         let actions = harness.list(.success([name(1, .read), name(5, .write, isOwn: true)]))
         #expect(!harness.isGranted)
         #expect(actions.contains(.watch(name(1, .read))))
+    }
+
+    @Test func writerIsGrantedWithoutAListingOnceAllReadersAndTheRecordedWriterHaveLeft() {
+        let writer = name(1, .write)
+        let readers = [name(2, .read), name(3, .read), name(4, .read)]
+        let own = name(5, .write, isOwn: true)
+        var harness = entered(.write, behind: [writer] + readers)
+        for node in [writer, own] + readers { harness.send(.watched(node, .success(()))) }
+        #expect(harness.send(.changed(writer, .deleted)) == [.readParent(step: 1)])
+        #expect(harness.send(.parentRead(step: 1, .success(.ours(lastHead: ContenderName(writer))), version: 7)) == [])
+        for reader in [readers[2], readers[0]] { #expect(harness.send(.changed(reader, .deleted)) == []) }
+        #expect(!harness.isGranted)
+        harness.send(.changed(readers[1], .deleted))
+        #expect(harness.isGranted)
+        #expect(harness.send(.release) == [.delete(own, recordingAt: 7)])
+    }
+
+    /// An earlier record leaves open whether the writer has downgraded.
+    @Test(arguments: [false, true]) func writerListsQueueUnlessThePrecedingWriterIsRecorded(isRecorded: Bool) {
+        let writers = [name(1, .write), name(2, .write)]
+        var harness = entered(.write, behind: writers)
+        for node in [writers[1], name(5, .write, isOwn: true)] { harness.send(.watched(node, .success(()))) }
+        #expect(harness.send(.changed(writers[1], .deleted)) == [.readParent(step: 1)])
+        let record = ParentData.ours(lastHead: ContenderName(writers[isRecorded ? 1 : 0]))
+        let actions = harness.send(.parentRead(step: 1, .success(record), version: 7))
+        #expect(harness.isGranted == isRecorded)
+        #expect(actions.contains(.list(step: 2)) != isRecorded)
     }
 
     @Test func readerReleaseRecordsNoLastHead() {

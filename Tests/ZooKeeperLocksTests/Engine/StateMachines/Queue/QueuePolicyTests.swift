@@ -37,11 +37,27 @@ import Testing
         #expect(view(.write, behind: [])?.grantCondition == .now)
         let one = try #require(view(.write, behind: [.read]))
         #expect(one.grantCondition == .afterPredecessor(isHead: true))
-        // Readers leave in any order, so watching the second predecessor would not help.
         let some = try #require(view(.write, behind: [.read, .read, .read]))
-        #expect(some.grantCondition == .afterPredecessor(isHead: false))
+        #expect(some.grantCondition == .afterPredecessor(isHead: true))
         #expect(some.predecessor?.string == name(2, .read))
+        #expect(some.earlierReaders.map(\.string) == [name(0, .read), name(1, .read)])
         #expect(some.secondPredecessor == nil)
+    }
+
+    @Test func writerBehindReadersNeedsTheRecordOfThePreviousWriter() throws {
+        let behind = try #require(view(.write, behind: [.read, .write, .read, .read]))
+        #expect(behind.grantCondition == .afterPredecessor(isHead: false))
+        #expect(behind.earlierReaders.map(\.string) == [name(2, .read)])
+        #expect(behind.secondPredecessor?.string == name(1, .write))
+        #expect(behind.requiredLastHead == behind.secondPredecessor)
+    }
+
+    @Test func writerBehindTooManyReadersWatchesOnlyTheLast() throws {
+        let readers = [Claim](repeating: .read, count: QueueView.maximumWatchedReaders)
+        #expect(view(.write, behind: readers)?.grantCondition == .afterPredecessor(isHead: true))
+        let behind = try #require(view(.write, behind: readers + [.read]))
+        #expect(behind.grantCondition == .afterPredecessor(isHead: false))
+        #expect(behind.earlierReaders.isEmpty && behind.secondPredecessor == nil)
     }
 
     /// The writer may have downgraded to a reader at the same position.
@@ -57,8 +73,11 @@ import Testing
     }
 
     /// Otherwise the writer would become a known head, whose deletion in a downgrade would grant the lock.
-    @Test(arguments: [QueuePolicy.write, .exclusive]) func lastHeadIsNotUsedBehindAWriter(policy: QueuePolicy) throws {
-        #expect(try #require(view(policy, behind: [.exclusive, .write])).secondPredecessor == nil)
+    @Test(arguments: [QueuePolicy.write, .exclusive]) func onlyAWritersOwnRecordShowsThatItHasLeft(policy: QueuePolicy)
+        throws
+    {
+        let behind = try #require(view(policy, behind: [.exclusive, .write]))
+        #expect(behind.secondPredecessor == behind.predecessor && behind.requiredLastHead == behind.predecessor)
         #expect(view(policy, behind: [.exclusive, .exclusive])?.secondPredecessor?.string == name(0, .exclusive))
     }
 
