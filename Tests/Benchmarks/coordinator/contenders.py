@@ -133,7 +133,7 @@ def _build_ours_nio():
 
 def _build_floor(protocol, on_loop=False):
     install("gcc", "libc6-dev", "libzookeeper-mt-dev", "libzookeeper-st2")
-    program, names, options = _built("floor"), ["floor.c", "keys.c", "queue.c", "protocol.c", "znodes.c"], ["-lzookeeper_mt"]
+    program, names, options = _built("floor"), ["floor.c", "keys.c", "queue.c", "protocol.c", "search.c", "znodes.c"], ["-lzookeeper_mt"]
     if on_loop:
         program, names, options = _built("floor-on-loop"), [*names, "loop.c"], ["-DON_LOOP", "-l:libzookeeper_st.so.2"]
     sources = [os.path.join(HERE, "floor", name) for name in names]

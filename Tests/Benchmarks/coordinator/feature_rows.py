@@ -13,6 +13,8 @@ RAW_C = "floor-loop"
 SESSIONS = 8
 # The calls that a client keeps in flight in the rows that measure a rate.
 TASKS = 64
+# The time limit of one round.
+ROUND_SECONDS = 180
 
 
 def _per_unit(response: Message) -> float:
@@ -54,7 +56,7 @@ class Row:
         rounds, warm_up = (self.rounds[0], min(3, self.rounds[0] - 1)) if is_usual else (self.rounds[1], 0)
         return Workload(
             f"{self.name}-{size}", self.name, self.title, self.request(size), self.figure, f"µs for each {self.unit}",
-            rounds=(rounds, min(rounds, 2)), warm_up=(warm_up, min(warm_up, 1)), timeout=600, patience=8,
+            rounds=(rounds, min(rounds, 2)), warm_up=(warm_up, min(warm_up, 1)), timeout=ROUND_SECONDS, patience=8,
         )
 
 
@@ -62,7 +64,7 @@ def _chain(depth: int, **more: Any) -> Message:
     return {"workload": "chain", "depth": depth, "sessions": SESSIONS, "round_trips": 2, "settle_ms": 50, **more}
 
 
-def _keys(tasks: int) -> Message:
+def keys(tasks: int) -> Message:
     return {"workload": "keys", "tasks": tasks, "cycles": _cycles(tasks), "hot_keys": 0, "hot_interval": HOT_INTERVAL}
 
 
@@ -105,7 +107,7 @@ def _znodes(operation: str) -> Row:
 def _command(operation: str, title: str) -> Row:
     return Row(
         f"zklock-{operation}", title, "process" if operation == "run" else "lock", (1_000, 10_000),
-        lambda locks: {"workload": "command", "operation": operation, "locks": locks}, ("etcd",),
+        lambda locks: {"workload": "command", "operation": operation, "locks": locks}, (RAW_C, "etcd"),
         units=lambda locks: 1 if operation == "run" else locks, interface="command", rounds=(15, 9),
     )
 
@@ -122,7 +124,7 @@ ALL = [
         _LOCK_PEERS, figure=_median, rounds=(15, 15),
     ),
     Row("handover", "Lock: handover", "handover", (100, 1_000), _chain, _LOCK_PEERS, figure=_handover, rounds=(15, 3)),
-    Row("keys", "Keyed lock: new keys", "call", (1, TASKS), _keys, _LOCK_PEERS, rounds=(9, 9)),
+    Row("keys", "Keyed lock: new keys", "call", (1, TASKS), keys, _LOCK_PEERS, rounds=(9, 9)),
     _lock_set("multi", "Multi-lock"),
     _lock_set("keyed", "Key array"),
     _lock_set("striped", "Striped lock"),
@@ -145,7 +147,7 @@ ALL = [
     _command("ls", "`zklock ls`"),
     Row(
         "http", "Lock service over HTTP", "call", (1, TASKS), lambda tasks: {"workload": "calls", "tasks": tasks, "cycles": _cycles(tasks)},
-        ("etcd",), units=_calls, interface="http", rounds=(5, 3),
+        (RAW_C, "etcd"), units=_calls, interface="http", rounds=(5, 3),
     ),
     *(_znodes(operation) for operation in ("reads", "writes", "watches", "listings")),
     _kit("memory-ensemble", "`MemoryEnsemble`"),

@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import dataclasses
 import itertools
+import json
 import math
 import subprocess
 import time
@@ -12,7 +13,7 @@ from pathlib import Path
 
 from . import contenders, feature_rows, processes, report
 from .feature_rows import RAW_C, Message, Row
-from .measure import DELETIONS_PER_TRANSACTION, Bench, Failed, say
+from .measure import DELETIONS_PER_TRANSACTION, SESSION_TIMEOUT_MS, Bench, Failed, say
 from .workloads import Workload
 
 PEERS = (RAW_C, "curator", "etcd", "postgresql")
@@ -113,22 +114,28 @@ class FeatureBench(Bench):
         return holder
 
     def run_command(self, entry: contenders.Entry, operation: str) -> Message:
-        """Times one whole process of `zklock` or `etcdctl`."""
-        self.program(entry)
+        """Times one whole process of `zklock`, `etcdctl` or the raw C client."""
+        self.program(self.entries[0] if entry.name == RAW_C else entry)
         address, lock = self.environment[entry.server].contacts[0], f"{self.parent}/free"
+        request = b""
         if entry.name == contenders.OURS:
             arguments = [lock, "--", "true"] if operation == "run" else [self.parent]
             command = [contenders.build_product("zklock"), operation, "--servers", address, *arguments]
+        elif entry.name == RAW_C:
+            fields = {"workload": "cycle", "path": lock, "cycles": 1} if operation == "run" else {"workload": "search", "path": self.parent}
+            command, request = [*entry.command, str(SESSION_TIMEOUT_MS), address], json.dumps(fields).encode() + b"\n"
         else:
             arguments = ["lock", lock, "true"] if operation == "run" else ["get", "--prefix", f"{self.parent}/"]
             command = ["etcdctl", "--endpoints", address, *arguments]
         start = time.perf_counter_ns()
-        result = subprocess.run(["/usr/bin/time", "-f", "%M", *command], capture_output=True, check=False, timeout=120)
+        result = subprocess.run(["/usr/bin/time", "-f", "%M", *command], input=request, capture_output=True, check=False, timeout=120)
         elapsed = time.perf_counter_ns() - start
         if result.returncode != 0:
             raise Failed(f"{command[0]} exited with {result.returncode}: {result.stderr.decode(errors='replace')}")
         listed = {line.partition(b"/held-")[2].partition(b"-lock")[0] for line in result.stdout.splitlines() if b"/held-" in line}
         grants = 1 if operation == "run" else len(listed)
+        if entry.name == RAW_C:
+            grants = json.loads(result.stdout)["grants"]
         return {"grants": grants, "elapsed_ns": elapsed, "peak_bytes": 1024 * int(result.stderr.split()[-1])}
 
     def piece(self, entry: contenders.Entry, workload: Workload) -> Message:
@@ -136,6 +143,9 @@ class FeatureBench(Bench):
         if request["workload"] in LOCK_WORKLOADS:
             self.program(entry)
             return self.lock_keys(entry, workload, request) if request["workload"] == "keys" else super().piece(entry, workload)
+        if request["workload"] == "calls" and entry.name == RAW_C:
+            # The lock service takes keyed locks.
+            return self.lock_keys(entry, workload, feature_rows.keys(self.size))
         if request["workload"] == "command":
             response = self.run_command(entry, request["operation"])
         else:

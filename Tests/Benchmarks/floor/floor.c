@@ -3,6 +3,7 @@
 #include "keys.h"
 #include "protocol.h"
 #include "queue.h"
+#include "search.h"
 #include "znodes.h"
 
 #include <stdatomic.h>
@@ -293,6 +294,7 @@ int main(int count, char **arguments) {
         else if (!strcmp(workload, "revisit")) revisit(line, path);
         else if (!strcmp(workload, "znodes")) use_znodes(session(0), line, path);
         else if (!strcmp(workload, "keys")) lock_new_keys(session(0), line, path);
+        else if (!strcmp(workload, "search")) search_locks(session(0), path);
         else reply_error("no such workload here");
     }
     for (int i = 0; i < most_sessions; i++)
