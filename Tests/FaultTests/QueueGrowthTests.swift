@@ -9,7 +9,7 @@ extension FaultTests {
     /// Counts the bytes that clients receive while a long queue empties.
     @Suite(.startsServers, .serialized) struct QueueGrowth {
         enum Queue: CaseIterable {
-            case readersAndWriters, writers
+            case readersAndWriters, writers, permits, weightedPermits
 
             /// The first contender blocks all others.
             fileprivate func acquire(
@@ -18,10 +18,15 @@ extension FaultTests {
                 async throws -> Lease
             {
                 let lock = try client.readWriteLock("/queue")
+                let semaphore = try client.semaphore("/queue", permits: 5)
                 return switch self {
                 case .readersAndWriters where !number.isMultiple(of: 3):
                     try await lock.readLock.acquire(onPosition: { _ in onPosition() })
                 case .readersAndWriters, .writers: try await lock.writeLock.acquire(onPosition: { _ in onPosition() })
+                case .permits:
+                    try await semaphore.acquire(permits: number == 0 ? 5 : 1, onPosition: { _ in onPosition() })
+                case .weightedPermits:
+                    try await semaphore.acquire(permits: 5 - number % 5, onPosition: { _ in onPosition() })
                 }
             }
         }
@@ -44,8 +49,8 @@ extension FaultTests {
                     for await number in positions where queued.insert(number).inserted {
                         if queued.count == waiterCount { break }
                     }
-                    // The waiters then set their watches.
-                    for client in clients { _ = try await client.exists(.root) }
+                    // A waiter for permits then sets its watch, and lists the queue again behind the listing in flight.
+                    for client in clients + clients + clients + clients { _ = try await client.exists(.root) }
 
                     let before = proxy.counters.bytesToClient
                     await head.release()

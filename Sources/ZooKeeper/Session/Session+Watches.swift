@@ -32,11 +32,12 @@ extension Session {
     }
 
     /// Reserves an entry for an observer, whose watch is removed from the server once it has no subscribers.
-    func reserveObserversWatch(on path: NodePath, by request: WatchKind, handler: @escaping WatchHandler)
-        throws(RequestFailure) -> WatchID
-    {
+    package func reserveObserversWatch(
+        on path: NodePath, by request: WatchKind, isOptional: Bool = false, handler: @escaping WatchHandler
+    ) throws(RequestFailure) -> WatchID {
         try reserve { watches in
-            guard let id = watches.insert(path: path, list: request.list, handler: handler) else { return nil }
+            guard let id = watches.insert(path: path, list: request.list, isOptional: isOptional, handler: handler)
+            else { return nil }
             watches.markObserved(id)
             return id
         }

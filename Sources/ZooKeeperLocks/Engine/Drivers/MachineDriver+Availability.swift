@@ -76,7 +76,7 @@ extension MachineDriver {
             // A listing that kept its place in a backlog would retain all the calls that end meanwhile.
             let listings = session.hasRequestBacklog ? services.firmListings : services.listings
             listings.list(path(ofQueue: queue), in: session, within: client.configuration.requestTimeout) {
-                let listing = try? $0.get().read { self.shareListing(QueueListing($0), in: services) }
+                let listing = try? self.read($0.get(), in: session)
                 step { $0.handle(listing, ofQueue: queue, $1, at: .now) }
             }
         }

@@ -15,19 +15,27 @@ extension MachineDriver {
         entry.services.listings.list(
             path, in: entry.session, within: client.configuration.requestTimeout, joining: joining
         ) {
-            let listing = $0.map { $0.read { entry.driver.shareListing(QueueListing($0), in: entry.services) } }
+            let listing = $0.map { entry.driver.read($0, in: entry.session) }
             if case .success(let queue) = listing { entry.services.renewals.record(queue, of: path) }
             entry.post(event(listing.mapError { $0.requiringPermission("read", on: path) }))
         }
     }
 
-    /// Passes a new listing to the session's waiters for permits, and returns it.
-    @discardableResult
-    func shareListing(_ listing: QueueListing, in services: SessionServices) -> QueueListing {
-        guard let permits = lockQueue.policy.permits else { return listing }
-        services.permitPolling.recordListing(of: lockQueue.pathHash)
-        services.permitWaiters.share(listing, permits: permits)
-        return listing
+    /// Parses a response that the session is delivering. The first of its receivers also shares it.
+    func read(_ children: ChildList, in session: Session) -> QueueListing {
+        children.read { names in
+            let listing = QueueListing(names)
+            share(listing, children.stat, in: session)
+            return listing
+        }
+    }
+
+    /// Passes a new listing of a semaphore to the session's services.
+    private func share(_ listing: QueueListing, _ stat: Stat, in session: Session) {
+        guard let permits = lockQueue.policy.permits else { return }
+        session.services.fronts.record(listing, stat, of: lockQueue.path, permits: permits, in: session)
+        session.services.permitPolling.recordListing(of: lockQueue.pathHash)
+        session.services.permitWaiters.share(listing, permits: permits)
     }
 
     /// Lists a queue and watches its children.
@@ -40,8 +48,8 @@ extension MachineDriver {
             let request = queueRequest.request(on: path, .init(acl: configuration.acl), watch: watch)
             entry.session.submit(request, deadline: deadline) { result in
                 let event = queueRequest.event(result.map { .init($0, in: entry.session.id) })
-                if case .listed(_, .success(let listing)) = event {
-                    entry.driver.shareListing(listing, in: entry.services)
+                if case .listed(_, .success(let listing)) = event, case .success(.children(_, let stat)) = result {
+                    entry.driver.share(listing, stat, in: entry.session)
                 }
                 entry.post(.inQueue(queue, event))
             }

@@ -5,9 +5,12 @@ final class PermitWaiters: Sendable {
     /// Keyed by the name of the waiter's znode, which is unique.
     let entries = Locked<[String: SessionEntry<QueueDriver>]>([:])
 
-    func share(_ queue: QueueListing, permits: Int) {
+    func share(_ queue: QueueListing, permits: Int) { share(queue, with: queue.contenders.prefix(max(permits, 0))) }
+
+    /// Passes the listing to those of the `candidates` that are waiters of this session.
+    func share(_ queue: QueueListing, with candidates: some Sequence<ContenderName>) {
         let waiters = entries.withLock { entries in
-            entries.isEmpty ? [] : queue.contenders.prefix(max(permits, 0)).compactMap { entries[$0.string] }
+            entries.isEmpty ? [] : candidates.compactMap { entries[$0.string] }
         }
         for waiter in waiters { waiter.post(.listingShared(queue)) }
     }
@@ -23,6 +26,8 @@ extension QueueDriver {
             if let previous { entries[previous] = nil }
             if let name { entries[name] = entry }
         }
+        if let name { entry.services.fronts.addWaiter(name, for: path) }
+        if let previous { entry.services.fronts.removeWaiter(previous, for: path) }
         if name != nil { entry.services.permitPolling.start(in: entry.session) }
     }
 }

@@ -4,10 +4,13 @@ import _ZooKeeperMutex
 /// The child names from one `getChildren` response, shared by all callers that receive that response.
 final class ChildList: Sendable {
     let names: [String]
+    /// The parent's metadata.
+    let stat: Stat
     private let cache = Locked<(any Sendable)?>(nil)
 
-    init(_ names: [String]) {
+    init(_ names: [String], _ stat: Stat) {
         self.names = names
+        self.stat = stat
     }
 
     /// Returns the result of applying `read` to the names. The result is cached, so later callers that request the same
@@ -129,8 +132,8 @@ final class SharedListings: Sendable {
 extension RequestResult {
     fileprivate var childList: Result<ChildList, RequestFailure> {
         flatMap { reply in
-            guard case .children(let names, _) = reply else { return .failure(.unexpectedReply) }
-            return .success(ChildList(names))
+            guard case .children(let names, let stat) = reply else { return .failure(.unexpectedReply) }
+            return .success(ChildList(names, stat))
         }
     }
 }

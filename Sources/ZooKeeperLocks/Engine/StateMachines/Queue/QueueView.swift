@@ -47,7 +47,7 @@ struct QueueView: Hashable, Sendable {
     var unmatchedWitness: String?
     var grantCondition = GrantCondition.now
     var unsatisfiableReason: UnsatisfiableReason?
-    /// Whether any contender is queued behind this one, and so may believe that this one is still waiting.
+    /// Whether any contender may be queued behind this one, and so may believe that this one is still waiting.
     var hasFollowers = false
 
     /// The longest run of readers that a writer watches. Behind a longer one, it lists the queue again.
@@ -65,7 +65,7 @@ struct QueueView: Hashable, Sendable {
         guard let own, let ahead = queue.ahead(of: own) else { return nil }
         self.ahead = ahead.count
         head = ahead.first ?? own
-        hasFollowers = queue.contenders.count > ahead.count + 1
+        hasFollowers = queue.isOnlyFront || queue.contenders.count > ahead.count + 1
         if policy.isSemaphore {
             countPermits(of: own, ahead, in: queue, policy, injectedBugs)
         } else if !ahead.isEmpty {

@@ -90,6 +90,17 @@ import ZooKeeper
         #expect(harness.isGranted)
     }
 
+    /// The watches that replace a child watch are removed as soon as a listing shows free permits, but the waiter may
+    /// still have to rejoin.
+    @Test func waiterThatFindsFreePermitsNoLongerReliesOnItsChildWatch() {
+        let holders = [name(1, single), name(2, single)]
+        let own = name(5, single, isOwn: true)
+        var harness = entered(policy, behind: holders)
+        harness.send(.listed(step: harness.machine.step, .success(QueueListing([own]))), leaseIsValid: false)
+        #expect(harness.actions.contains(.verify(.init(name: own, czxid: 1005), step: harness.machine.step)))
+        #expect(harness.machine.watches[QueueMachine.allChildren] == nil)
+    }
+
     @Test func laterWaiterWatchesItsPredecessor() {
         let ahead = [name(1, single), name(2, single), name(3, single)]
         let own = name(5, single, isOwn: true)

@@ -1,0 +1,53 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// Replaces a first waiter's child watch on a semaphore, which only a listing can set, with one watch for each holder.
+///
+/// Like a child watch, it reports one change. It then removes its watches from the server, so that a later release
+/// notifies only the next first waiter.
+final class FrontWatch: Sendable {
+    private struct State {
+        var watches: [WatchID] = []
+        var isStarted: Bool = false
+        var hasChanged: Bool = false
+        var isCancelled: Bool = false
+    }
+
+    private let session: Session
+    private let onChange: @Sendable () -> Void
+    private let state: Locked<State> = Locked(State())
+
+    init(in session: Session, onChange: @escaping @Sendable () -> Void) {
+        self.session = session
+        self.onChange = onChange
+    }
+
+    /// Reserves a watch for the caller's next request, or returns `nil` if the session is short of watches.
+    func reserve(on path: NodePath, by kind: Session.WatchKind) -> WatchID? {
+        let watch = try? session.reserveObserversWatch(on: path, by: kind, isOptional: true) { [self] _ in
+            update { $0.hasChanged = true }
+        }
+        if let watch { update { $0.watches.append(watch) } }
+        return watch
+    }
+
+    /// Starts to report a change, even an earlier one. A waiter ignores changes until it has received its listing.
+    func start() { update { $0.isStarted = true } }
+
+    func cancel() { update { $0.isCancelled = true } }
+
+    private func update(_ change: (inout State) -> Void) {
+        let (unneeded, isDue) = state.withLock { state in
+            change(&state)
+            let isDue = state.isStarted && state.hasChanged && !state.isCancelled
+            if isDue { state.isCancelled = true }
+            return (state.isCancelled ? exchange(&state.watches, with: []) : [], isDue)
+        }
+        if !unneeded.isEmpty {
+            session.batchRequests {
+                for watch in unneeded { session.unsubscribe(from: watch) }
+            }
+        }
+        if isDue { onChange() }
+    }
+}
