@@ -107,6 +107,36 @@ import _ZooKeeperMutex
 
     // MARK: Wake-ups
 
+    /// This watch manager can drop a deletion's event for a child watch if another session has a data watch on the znode.
+    @Test func firstOfManyWaitersForAPermitIsWokenByTheOptimizedWatchManager() async throws {
+        var settings = TestServer.Configuration()
+        settings.additionalSettings["maxSessionTimeout"] = "60000"
+        settings.jvmOptions = ["-Dzookeeper.watchManagerName=org.apache.zookeeper.server.watch.WatchManagerOptimized"]
+        try await TestServer.with(settings) { server in
+            let configuration = ZooKeeperClient.Configuration.quiet(server.connectString, sessionTimeout: .seconds(60))
+            let holder = try await ZooKeeperClient.connect(configuration)
+            let waiter = try await ZooKeeperClient.connect(configuration)
+            let previous = try await holder.semaphore("/crowd", permits: 2).acquire()
+            let lease = try await holder.semaphore("/crowd", permits: 2).acquire()
+            let (_, _, watch) = try await holder.getAndWatch(lease.node)
+            let semaphore = try waiter.semaphore("/crowd", permits: 2)
+            let grants = Recorder<Int>()
+            let waiters = (0..<200).map { number in
+                Task { try await semaphore.withPermits(2) { _ in _ = grants.append(number) } }
+            }
+            try await waitForChildren(of: semaphore.path, waiter, count: 2 + waiters.count)
+            // From this release on, the first waiter watches the remaining holder instead of the whole queue.
+            await previous.release()
+            for _ in 0..<10 { try await waiter.sync() }
+
+            await lease.release()
+            #expect(try await watch.event().kind == .deleted)
+            try await waitUntil { !grants.all.isEmpty }
+            for waiter in waiters { try await waiter.value }
+            for client in [holder, waiter] { await client.close() }
+        }
+    }
+
     /// Returns the number of watch notifications that the server has sent so far.
     private static func notifications(_ server: TestServer) async throws -> Notifications {
         let counters = try await server.fourLetterWord("mntr").split(separator: "\n").reduce(into: [String: Int]()) {

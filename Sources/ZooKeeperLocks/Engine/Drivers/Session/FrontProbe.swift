@@ -27,21 +27,20 @@ struct FrontProbe: Sendable {
         handler: @escaping @Sendable (Set<ContenderName>?) -> Void
     ) {
         var hasAllWatches = true
-        func reserve(on node: NodePath, by kind: Session.WatchKind) -> WatchID? {
+        func reserve(on node: NodePath) -> WatchID? {
             guard let watch else { return nil }
-            let reserved = watch.reserve(on: node, by: kind)
+            let reserved = watch.reserve(on: node)
             if reserved == nil { hasAllWatches = false }
             return reserved
         }
 
         var requests = plan.probed.map { contender -> Request in
             let node = path.appending(unchecked: contender.string)
-            // A child watch reports the deletion of a znode, but not the writes that wake waiters.
-            let reserved = plan.waiter.precedes(contender) ? nil : reserve(on: node, by: .children)
-            return reserved.map { .children(node, watch: $0) } ?? .exists(node, watch: nil)
+            let reserved = plan.waiter.precedes(contender) ? nil : reserve(on: node)
+            return reserved.map { .get(node, watch: $0) } ?? .exists(node, watch: nil)
         }
         // This response follows the others, so they all have the basis that it shows.
-        requests.append(.get(path, watch: reserve(on: path, by: .get)))
+        requests.append(.get(path, watch: reserve(on: path)))
 
         session.submitAll(requests, deadline: .keepingPlace(after: timeout)) { [hasAllWatches] results in
             guard hasAllWatches, case .success(.data(_, let stat)) = results.last, Basis(stat, in: session) == basis

@@ -22,9 +22,12 @@ final class FrontWatch: Sendable {
         self.onChange = onChange
     }
 
-    /// Reserves a watch for the caller's next request, or returns `nil` if the session is short of watches.
-    func reserve(on path: NodePath, by kind: Session.WatchKind) -> WatchID? {
-        let watch = try? session.reserveObserversWatch(on: path, by: kind, isOptional: true) { [self] _ in
+    /// Reserves a data watch for the caller's next `get`, or returns `nil` if the session is short of watches.
+    ///
+    /// Other requests would save the download. However, `exists` can succeed although an ACL withholds the event, and a
+    /// server with `WatchManagerOptimized` can drop the deletion's event for a child watch.
+    func reserve(on path: NodePath) -> WatchID? {
+        let watch = try? session.reserveObserversWatch(on: path, by: .get, isOptional: true) { [self] _ in
             update { $0.hasChanged = true }
         }
         if let watch { update { $0.watches.append(watch) } }

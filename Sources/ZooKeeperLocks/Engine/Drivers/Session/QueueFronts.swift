@@ -7,6 +7,8 @@ final class QueueFronts: Sendable {
     struct Call: Sendable {
         var waiter: ContenderName
         var watch: FrontWatch?
+        /// The size of the waiter's own record, which predicts that of the others.
+        var recordSize: Int
         /// Receives `nil` if the waiter must list the queue instead.
         var handler: @Sendable (QueueListing?) -> Void
     }
@@ -17,6 +19,8 @@ final class QueueFronts: Sendable {
         var watches: [String: FrontWatch] = [:]
         var front: QueueFront?
         var basis: FrontProbe.Basis?
+        /// The basis on which a probe with watches has failed. The cause, such as an ACL, would probably recur.
+        var unwatchableBasis: FrontProbe.Basis?
         /// The calls without a watch that share the next probe, or `nil` if no shared probe is in flight.
         var nextCalls: [Call]?
     }
@@ -76,9 +80,9 @@ final class QueueFronts: Sendable {
     private func probe(_ queue: LockQueue, for calls: [Call], in session: Session) {
         let probe = semaphores.withLock { $0[queue.path]?.probe(of: queue.path, for: calls) }
         guard let probe else { return finish(calls, queue, in: session) { _ in nil } }
-        probe.send(in: session, within: queue.client.configuration.requestTimeout, watch: calls.first?.watch) {
-            [self] deleted in
-            semaphores.withLock { $0[queue.path]?.record(deleted, probe.basis) }
+        let watch = calls.first?.watch
+        probe.send(in: session, within: queue.client.configuration.requestTimeout, watch: watch) { [self] deleted in
+            semaphores.withLock { $0[queue.path]?.record(deleted, probe.basis, wasWatching: watch != nil) }
             guard let deleted else { return finish(calls, queue, in: session) { _ in nil } }
             let listing = QueueListing(front: probe.plan.contenders.filter { !deleted.contains($0) })
             session.services.permitPolling.recordListing(of: queue.pathHash)
@@ -108,7 +112,9 @@ final class QueueFronts: Sendable {
 
 extension QueueFronts.Semaphore {
     fileprivate func serves(_ call: QueueFronts.Call) -> Bool {
-        waiters.contains(call.waiter.string) && front?.reaches(call.waiter, isWatching: call.watch != nil) == true
+        guard waiters.contains(call.waiter.string), let front else { return false }
+        guard call.watch != nil else { return front.reaches(call.waiter) }
+        return basis != unwatchableBasis && front.reaches(call.waiter, watchedRecordSize: call.recordSize)
     }
 
     fileprivate func probe(of path: NodePath, for calls: [QueueFronts.Call]) -> FrontProbe? {
@@ -117,8 +123,9 @@ extension QueueFronts.Semaphore {
         return FrontProbe(path: path, basis: basis, plan: front.plan(for: last) { waiters.contains($0.string) })
     }
 
-    fileprivate mutating func record(_ deleted: Set<ContenderName>?, _ basis: FrontProbe.Basis) {
+    fileprivate mutating func record(_ deleted: Set<ContenderName>?, _ basis: FrontProbe.Basis, wasWatching: Bool) {
         guard basis == self.basis else { return }
+        if deleted == nil, wasWatching { unwatchableBasis = basis }
         if let deleted { front?.remove(deleted) } else { front = nil }
     }
 
@@ -140,7 +147,7 @@ extension QueueDriver {
         guard let own else { return listQueue() }
         let onChange: @Sendable () -> Void = { entry.post(.changed(QueueMachine.allChildren, .childrenChanged)) }
         let watch = watching ? FrontWatch(in: entry.session, onChange: onChange) : nil
-        let call = QueueFronts.Call(waiter: own, watch: watch) { [self] front in
+        let call = QueueFronts.Call(waiter: own, watch: watch, recordSize: contents.record.count) { [self] front in
             if let front {
                 entry.post(.listed(step: step, .success(front)))
             } else if withCore({ $0.machine.step == step }) {

@@ -18,7 +18,8 @@ struct QueueFront: Sendable {
     /// The most requests that replace one listing.
     static let maximumProbes: Int = 512
     /// About as many contenders in a listing take the same time as one request.
-    static let contendersPerRequest: Int = 16
+    private static let contendersPerRequest: Int = 16
+    private static let bytesPerListedContender: Int = 118
 
     private let followerCount: Int
     private var contenders: [ContenderName]
@@ -32,13 +33,14 @@ struct QueueFront: Sendable {
 
     /// Returns whether the waiter is known, and so near the front that probes are cheaper than a listing.
     ///
-    /// - Parameter isWatching: Whether the probes set watches, each of which needs another request to remove it.
-    func reaches(_ waiter: ContenderName, isWatching: Bool) -> Bool {
+    /// - Parameter watchedRecordSize: If the probes set watches, the expected size of the record that each downloads.
+    func reaches(_ waiter: ContenderName, watchedRecordSize: Int? = nil) -> Bool {
         let ahead = contenders.count(before: waiter)
         guard ahead < Self.maximumProbes, contenders.dropFirst(ahead).first == waiter else { return false }
+        // A watch needs another request to remove it.
+        let costOfWatch = watchedRecordSize.map { Self.contendersPerRequest + $0 / Self.bytesPerListedContender } ?? 0
         // The waiter's own znode and the semaphore's path are read too.
-        let requests = (ahead + 2) * (isWatching ? 2 : 1)
-        return requests * Self.contendersPerRequest <= contenders.count
+        return (ahead + 2) * (Self.contendersPerRequest + costOfWatch) <= contenders.count
     }
 
     func plan(for waiter: ContenderName, isOwn: (ContenderName) -> Bool) -> Plan {

@@ -15,15 +15,16 @@ import ZooKeeperTestKit
 
     @Test func waiterIsNotReachedIfAListingIsCheaperOrItIsFarBackOrUnknown() throws {
         let queue = try (0..<10_000).map(contender)
-        #expect(try !front(permits: 2, of: Array(queue.prefix(20))).reaches(queue[2], isWatching: false))
+        #expect(try !front(permits: 2, of: Array(queue.prefix(20))).reaches(queue[2]))
         let medium = try front(permits: 2, of: Array(queue.prefix(100)))
-        #expect(medium.reaches(queue[2], isWatching: false))
-        #expect(!medium.reaches(queue[2], isWatching: true))
+        #expect(medium.reaches(queue[2]))
+        #expect(!medium.reaches(queue[2], watchedRecordSize: 200))
         var long = try front(permits: 2, of: queue)
-        #expect(long.reaches(queue[2], isWatching: true))
-        #expect(!long.reaches(queue[QueueFront.maximumProbes], isWatching: false))
+        #expect(long.reaches(queue[2], watchedRecordSize: 200))
+        #expect(!long.reaches(queue[30], watchedRecordSize: 65_536))
+        #expect(!long.reaches(queue[QueueFront.maximumProbes]))
         long.remove([queue[2]])
-        #expect(!long.reaches(queue[2], isWatching: false))
+        #expect(!long.reaches(queue[2]))
     }
 
     @Test func listingWithAnUnmatchedWitnessStartsNoFront() throws {
@@ -54,7 +55,7 @@ import ZooKeeperTestKit
             case 4...12: queue.remove(at: Int.random(in: 0..<(step.isMultiple(of: 3) ? 40 : 4), using: &random))
             default:
                 let position = Int.random(in: 0..<8, using: &random)
-                guard front.reaches(queue[position], isWatching: false) else { continue }
+                guard front.reaches(queue[position]) else { continue }
                 let plan = front.plan(for: queue[position]) { _ in false }
                 let deleted = Set(plan.probed).subtracting(queue.prefix(50))
                 front.remove(deleted)
