@@ -297,6 +297,7 @@ int main(int count, char **arguments) {
         else if (!strcmp(workload, "search")) search_locks(session(0), path);
         else reply_error("no such workload here");
     }
+    loop_stop();
     for (int i = 0; i < most_sessions; i++)
         if (sessions[i]) zookeeper_close(sessions[i]);
     return 0;

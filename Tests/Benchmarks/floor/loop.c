@@ -95,6 +95,12 @@ void loop_add(zhandle_t *handle) {
     if (write(bell, &once, sizeof once) < 0) _exit(1);
 }
 
+void loop_stop(void) {
+    pthread_mutex_lock(&lock);
+    // A corked socket would delay the request that closes its session by 200 ms.
+    for (int i = 0; i < count; i++) set(sessions[i].socket, TCP_CORK, 0);
+}
+
 typedef struct {
     sem_t done;
     int status;

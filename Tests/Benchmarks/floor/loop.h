@@ -30,5 +30,7 @@ void loop_leave(zhandle_t *);
 int zoo_create(zhandle_t *, const char *path, const char *value, int length, const struct ACL_vector *, int mode, char *, int);
 // Has the loop do the work of the handle from now on.
 void loop_add(zhandle_t *);
+// Stops the loop permanently, so that the caller can close the handles.
+void loop_stop(void);
 
 #endif

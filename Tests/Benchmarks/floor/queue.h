@@ -13,6 +13,7 @@
 #define THREADED
 #include <zookeeper/zookeeper.h>
 static inline void loop_add(zhandle_t *session) { (void)session; }
+static inline void loop_stop(void) {}
 #endif
 
 typedef struct contender contender;
