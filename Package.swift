@@ -186,7 +186,7 @@ let package = Package(
         .testTarget(
             name: "ZooKeeperTests",
             dependencies: [
-                "_ZooKeeperMutex", "TestSupport", "ZooKeeper", "ZooKeeperTestKit", .logging,
+                "_ZooKeeperMutex", "TestSupport", "ZooKeeper", "ZooKeeperTestKit", .configuration, .logging,
                 .product("NIOCore", of: "swift-nio", with: "NIOTransport"),
             ],
             exclude: needsLinux("CTransport"),
