@@ -12,6 +12,8 @@ public import Foundation
 ///
 /// Pass it as `ScheduledJob.Options.clock` to every instance of the job. An instance is *idle* while it sleeps on this
 /// clock, which it does until its next period or retry.
+///
+/// This type needs no server and no package trait.
 public final class ManualJobClock: JobClock {
     private struct State {
         var now: Date
@@ -40,6 +42,8 @@ public final class ManualJobClock: JobClock {
     ///
     /// Setting it makes the clock jump forwards or backwards, as a corrected system clock does. The job does not run
     /// for the periods in between.
+    ///
+    /// A jump can also simulate a body that exceeds its `maximumHold`.
     public var now: Date {
         get { state.withLock(\.now) }
         set { state.withLock { $0.move(to: newValue) } }
@@ -50,6 +54,10 @@ public final class ManualJobClock: JobClock {
     /// The clock moves only while all instances are idle, and the method returns when they are idle at `date`. It
     /// therefore does not return while a body hangs, or after `run` has returned because the schedule has ended. Set
     /// ``now`` in those cases. The instances handle any earlier pause, resumption or request before the clock moves.
+    ///
+    /// Each `run` call or service is one instance. If `instances` is too small, the clock moves while the other
+    /// instances are still starting or running, so they skip periods. If it is too large, the call waits until it is
+    /// cancelled.
     ///
     /// - Parameters:
     ///   - date: The new time. If it is not after ``now``, the method only waits for the instances to become idle.

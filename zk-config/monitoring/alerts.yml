@@ -227,4 +227,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} is filling up, with {{ $value | humanizePercentage }} free"
-          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/CapacityPlanning.md#disk-space
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/ConfiguringZooKeeper.md#disk-space

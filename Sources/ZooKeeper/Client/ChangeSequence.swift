@@ -5,6 +5,8 @@
 ///
 /// The sequence survives lost connections and expired sessions. In a new session, it reads the value again and returns
 /// it even if it has not changed.
+///
+/// When you leave a loop over the sequence, the client removes its watch from the server with one request.
 public struct ChangeSequence<Element: Sendable>: AsyncSequence, Sendable {
     fileprivate typealias Read = @Sendable () async throws(ZooKeeperError) -> (Element, Watch)
 

@@ -5,6 +5,13 @@ extension ZooKeeperClient {
     ///
     /// The call sends a transaction that changes nothing, because even a replaced leader responds to ZooKeeper's `sync`
     /// request. It therefore costs as much as a write, but needs no permission, and `path` need not exist.
+    ///
+    /// With `audit.enable=true`, the servers log some of the library's transactions as errors, with
+    /// `operation=multiOperation` and `result=failure`. Those transactions are meant to fail, because they test a
+    /// permission or bring a lagging server up to date without changing any data. The library sends them when it polls
+    /// a busy lock, and before it creates a path with a restricted ACL. If the client may not read its chroot, this
+    /// method, the readiness check and some reconnects also cause such an entry, although they succeed. Monitor the
+    /// clients' metrics and logs instead.
     public func sync(_ path: NodePath = .root) async throws(ZooKeeperError) {
         try await perform("sync", path, mayRepeat: true) { session, deadline -> Result<Void, RequestFailure> in
             let result = await session.perform(.emptyWrite, deadline: deadline)

@@ -14,9 +14,39 @@ extension ZooKeeperClient {
         public let description: String
 
         /// ZooKeeper's C client, which is available on Linux with glibc.
+        ///
+        /// On Debian, `libzookeeper-mt-dev` provides the headers and the multi-threaded build, which are enough without
+        /// TLS and SASL. The single-threaded build in `libzookeeper-st2` uses less CPU time, and hands a contended lock
+        /// over faster. The C clients of Debian 11 and Ubuntu 22.04 are too old, and Amazon Linux and RHEL have no
+        /// official package.
+        ///
+        /// The single-threaded build needs two file descriptors for each plain session, and removes unused watches when
+        /// it needs room. The multi-threaded build needs four and two threads, and its watches count towards the limit
+        /// until they fire. Child processes inherit no descriptor.
+        ///
+        /// The package loads the library at run time without exposing its symbols, so other code in the process can use
+        /// its own copy. It must be an ordinary shared build, because the package rewrites its imports of socket and
+        /// thread functions.
+        ///
+        /// The packet that restores the watches after a reconnect must fit into the servers' `jute.maxbuffer` and, with
+        /// more than one credential, into the socket's send buffer. Otherwise a reconnect ends the session. With the
+        /// Linux default for `net.core.wmem_max`, the buffer holds about 300,000 bytes of paths. Set it to 4,000,000 to
+        /// allow the full 1,000,000 bytes.
+        ///
+        /// The published benchmarks use this transport.
         public static let cClient = TransportKind(description: "c")
 
         /// This package's implementation of ZooKeeper's protocol over SwiftNIO, which needs the trait `NIOTransport`.
+        ///
+        /// It sends the same requests as the C client. One thread, which is separate from your own event loops, serves
+        /// all sessions, and each session has one file descriptor. A handler that blocks one of your event loops
+        /// therefore cannot make a session expire. SwiftNIO makes the process ignore `SIGPIPE`, and child processes
+        /// inherit its epoll descriptor, but no socket. A response of more than 64 MiB fails with `dataTooLarge`, but a
+        /// listing is that large only with more than about a million contenders. If a port belongs to another service,
+        /// the client tries the remaining servers before it throws `notZooKeeper`.
+        ///
+        /// The trait adds SwiftNIO, swift-nio-ssl, swift-certificates, swift-crypto and swift-asn1 to the build. SASL
+        /// uses the same system libraries as with the C client.
         public static let nio = TransportKind(description: "nio")
     }
 }

@@ -55,6 +55,10 @@ extension ZooKeeperClient {
 /// client is disconnected is not reported.
 ///
 /// If you drop the last reference to a watch before it has fired, the client removes it from the server.
+///
+/// Removing a watch takes one request. If the client reconnects after an event, and no response has followed that
+/// event, it first sends one transaction that changes nothing, so that its reads reflect the change. Each session that
+/// replaces another also starts with such a transaction.
 public final class Watch: Sendable {
     /// The path of the watched znode.
     public let path: NodePath

@@ -10,6 +10,12 @@ protocol SampledClient: AnyObject, Sendable {
 
 /// The metrics that a client reports through swift-metrics. The initializer returns `nil` if the `MetricsSupport` trait
 /// is disabled or no metrics backend is configured when the client is created.
+///
+/// To use a backend other than the process-wide one, create the client inside `withMetricsFactory`. If the backend
+/// blocks, the client can lose its locks, but still cancels their holders in time.
+///
+/// `zookeeper.request.duration` includes any wait for a connection. Requests that time out or are cancelled are
+/// normally not recorded.
 struct ClientMetrics: Sendable {
     #if MetricsSupport
     let backend: MetricsBackend

@@ -6,6 +6,11 @@ import _ZooKeeperMutex
 ///
 /// swift-metrics cannot ask for a value when it is scraped, and updating these gauges at every change would slow down
 /// each acquire.
+///
+/// `zookeeper.clients.disconnected` is sampled once a second too. A `lease_remaining` of zero means that holders have
+/// lost their locks. If a process has several clients, `lease_remaining` and `timeout` describe the client for which
+/// `lease_remaining` is the smallest share of `timeout`, and each of the two usage metrics is the highest value of any
+/// client.
 final class SessionGauges: Sendable {
     private struct Reference {
         weak var client: (any SampledClient)?

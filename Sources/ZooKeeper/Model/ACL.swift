@@ -45,6 +45,8 @@ public struct ACL: Hashable, Sendable {
     /// Grants read permission to all clients.
     public static let readable = ACL(.read, scheme: "world", id: "anyone")
     /// Grants all permissions to the authenticated user who creates the znode.
+    ///
+    /// If this is a lock's only entry, other users cannot join, inspect, revoke or break the lock.
     public static let creator = ACL(.all, scheme: "auth", id: "")
 
     /// Grants `permissions` to clients that authenticate with this name and password, as with

@@ -10,6 +10,9 @@ import Darwin
 ///
 /// Like the server, this type compares paths byte by byte, so two Unicode normalizations of the same name refer to
 /// different znodes.
+///
+/// The client's methods also accept a path as a `String`. An invalid string throws `invalidPath`, so that form always
+/// needs `try`.
 public struct NodePath: Hashable, Sendable {
     /// The path as text, which always begins with `/`.
     public let string: String

@@ -44,6 +44,8 @@ public struct Transaction: Hashable, Sendable {
 
     /// Adds an operation that creates a znode.
     ///
+    /// The parent znode must exist, or be created earlier in the transaction.
+    ///
     /// - Parameters:
     ///   - path: The path of the znode. In a sequential mode, the server appends a sequence number to it.
     ///   - data: The data for the znode.

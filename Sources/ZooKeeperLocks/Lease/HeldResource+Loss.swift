@@ -9,6 +9,18 @@ struct LossHandler: Sendable {
 }
 
 /// The first step of a loss, which ends the holder's event streams and cancels its bodies.
+///
+/// Resuming a task can block, because Dispatch retries indefinitely at a thread limit. These calls on the paths of a
+/// loss resume a task or run application code, but do not hold back a cancellation:
+///
+/// - Ending an event stream. If one takes a quarter of the stop margin, the bodies are cancelled from `zk-lease`.
+/// - `Task.cancel`, which runs the handlers. It marks the body first, and other threads take over the remaining bodies.
+/// - Dropping the last reference to a `ClaimedBatch`. `zk-lease` never retains a batch, and leaves batches to
+///   `zk-stop`.
+/// - Logging the loss, which only queues the message, and reads neither the logger's level nor its metadata provider.
+/// - Metrics, `notify` handlers, the session's observers and its pending requests, all of which follow the stop.
+/// - Earlier work of the detecting thread. The client neither releases the lock nor closes the session meanwhile. If
+///   the event loop or `zk-timer` is blocked, the lease is no longer renewed, and its deadline stops the holder.
 struct HolderStop: Sendable {
     /// The least time that one stream gets to end. A shorter time would also expire on a busy machine. The
     /// cancellation could then overtake the `lost` event, which the stream's reader would never receive.

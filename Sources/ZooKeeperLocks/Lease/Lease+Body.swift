@@ -12,6 +12,11 @@ extension Lease {
     /// try await lease.runAndRelease { lease in try await stock.sell(token: lease.fencingToken) }
     /// ```
     ///
+    /// If the lock is lost while the body streams a response, the HTTP client receives an incomplete response. If the
+    /// response is never written, as for a `HEAD` request, the discarded lease releases the lock and logs a warning.
+    /// Mark a body that streams a response `@concurrent`, because it could otherwise run on an actor, and the compiler
+    /// would not let it use the response's writer.
+    ///
     /// - Throws: The errors that `withLock` throws once it holds the lock. If the lease has been lost or released, or
     ///   another body runs under it, the method throws without running `body`.
     public func runAndRelease<R>(

@@ -6,6 +6,37 @@ import _ZooKeeperMutex
 ///
 /// If a lease is deallocated without a call to ``release()``, the lock is released in the background. Unless the lease
 /// was already lost, a warning is logged with the source location where the lock was acquired.
+///
+/// ## Cancellation after a loss
+///
+/// A body is cancelled before its lease expires. A holder starts to watch its znode only shortly after the grant, so a
+/// very short body can finish without noticing that its lock was broken. After a loss, lock calls inside the body
+/// return immediately, and an error that the body throws is logged and recorded in its span. The client also logs an
+/// error if the body is still running when the lease has expired, and at least one second after its cancellation. You
+/// do not need to release a lost lease, because the client deletes its znode once ``validUntil`` has passed.
+///
+/// A cancellation handler should not block, because the body and its child tasks may not stop until it returns. To
+/// cancel a query, start a `Task` for an async call, or a thread for a blocking call, and let the body wait until the
+/// query has ended. Inside a body, Swift 6.4's `withTaskCancellationShield` hides the cancellation, so shielded code
+/// needs ``checkHeld()`` or fencing. A shield around `withLock` does not reach the body's task.
+///
+/// The client starts more threads if other holders' handlers are slow or blocked, and keeps five spare threads in case
+/// the process reaches its thread limit. In the following cases, a body or its handler can still run after the lease
+/// has expired, so only fencing or a watchdog protects the resource:
+///
+/// - A handler delays its own body. The handlers of a body and of its child tasks run one after another.
+/// - Thousands of handlers block at the same time. Each needs its own thread, and on two idle cores the client can
+///   start about 5,000 within the default stop margin.
+/// - The handlers compete for the CPUs or for a mutex, and together need most of the stop margin.
+/// - Handlers are slow or blocked, and the process cannot start a thread. After half of the stop margin (at most 0.3
+///   s), all of its clients share the spare threads, so a few such handlers delay every other holder.
+/// - Swift's cooperative pool has no free thread, and cannot get one. Every body is marked as cancelled, but a
+///   suspended one cannot resume. A blocked cancellation handler can also occupy a thread of that pool. If the thread
+///   limit outlasts half of the stop margin, Dispatch retries only once a second, and until then also delays the
+///   handlers of one body for each task priority. If it blocks the delivery of ``events``, the cancellation follows
+///   after another quarter of the stop margin (from 25 ms to 0.15 s).
+/// - The body has child tasks, and the process cannot start a thread. Waking a sleeping child can then block, so that a
+///   working sibling is not marked as cancelled. Call ``checkHeld()`` in such work.
 public final class Lease: Sendable {
     /// The fencing token of this lease. It is larger than the token of every earlier holder of this lock, and of every
     /// earlier turn in this process. Pass it to the protected resource.
@@ -99,6 +130,11 @@ public final class Lease: Sendable {
     /// The ensemble keeps the session alive at least until this instant. It is calculated from the time when a quorum
     /// write was *sent*. Reads and pings never extend it, because a partitioned follower continues to respond to them
     /// long after the lock has been granted to another client.
+    ///
+    /// The guarantee assumes that the servers communicate promptly, because followers report active sessions only in
+    /// their responses to the leader's pings. It also assumes that the local clock keeps running. Software inside a
+    /// virtual machine cannot detect that the hypervisor has paused it, and restoring a checkpoint of a process, as
+    /// CRIU does, sets its clock back.
     public var validUntil: ContinuousClock.Instant {
         holder.withHoldState(\.finalValidity)?.instant ?? contender.validUntil
     }
@@ -121,6 +157,8 @@ public final class Lease: Sendable {
     /// Restarts the lease's `maximumHold` or `maximumTerm`, so that it limits the time between two reports.
     ///
     /// Call this method from the work itself, after each step. It only reads the clock, and has no effect after a loss.
+    ///
+    /// Work that stops reporting loses its lock even if every cooperative thread is blocked.
     public func reportProgress() { holder.recordProgress() }
 
     /// The latest request to release the lock (``DistributedLock/revoke(token:reason:)``), or `nil` if none has
@@ -156,7 +194,7 @@ public final class Lease: Sendable {
     /// last one. A ``MultiLock`` appends a check for each of its znodes, and the failed operation is one of those.
     ///
     /// If the tasks of the process take turns, they share one znode, so the check may not detect that the turn has
-    /// passed to another task; see <doc:Fairness#Fencing-tokens>.
+    /// passed to another task; see <doc:Overload#Per-process-fairness>.
     public func `guard`(_ transaction: Transaction) -> Transaction {
         var guarded = transaction
         for node in contender.nodes { guarded.check(node) }

@@ -15,6 +15,9 @@ public enum Claim: Hashable, Sendable {
 ///
 /// The scheme determines which other libraries recognize this library's contenders. Whichever scheme you choose, this
 /// library recognizes the contenders of all three libraries and waits for them.
+///
+/// Because the libraries can share a queue, you can migrate one application at a time. The repository's
+/// `Tests/Programs/Interop/README.md` lists the tested versions of each library.
 public enum ContenderNaming: Hashable, Sendable, CaseIterable {
     /// Apache Curator's scheme: `_c_<uuid>-lock-<number>` for a mutex, and `_c_<uuid>-__READ__<number>` and
     /// `_c_<uuid>-__WRIT__<number>` for a read-write lock. go-zookeeper recognizes the mutex name, and so does kazoo

@@ -6,6 +6,12 @@ public enum LossReason: Hashable, Sendable {
     case sessionExpired
     /// The lease was not renewed in time, because the process was paused or the servers did not respond. Another client
     /// may already hold the lock.
+    ///
+    /// To find the cause, compare the logs of all instances, including those that held no lock. If others lost locks at
+    /// the same time, or logged `lost the connection` or `cannot connect to a server`, check the servers and the
+    /// network, and run `zklock doctor` to see whether the session timeout is long enough. A pause of one process also
+    /// interrupts its own log output and metrics. Under load, check for an overloaded ensemble, a backlog in the
+    /// client, and CPU throttling, which pauses a container's process.
     case leaseExpired
     /// The lock's znode was deleted, for example by another client.
     case nodeDeleted

@@ -35,6 +35,8 @@ public struct Owner: Hashable, Sendable, Codable {
     /// The znodes of the locks that the contender's task, or an enclosing `zklock run`, held when it requested this
     /// lock, outermost first. Each path is relative to the chroot of the client that held it. `nil` if there were none.
     /// See <doc:Deadlocks> for the locks that are listed.
+    ///
+    /// Recording these locks adds no request.
     public var holding: [NodePath]?
 
     /// Creates a record, for tests.

@@ -44,6 +44,9 @@ public struct QueueEntry: Hashable, Sendable {
     public var revocation: RevocationRequest?
     /// Another lock that the contender still waits for, if it is a multi-lock at the head of this queue. It then blocks this
     /// lock, but its work has not begun. This is `nil` if the client cannot see that lock, and for contenders of 1.0.2.
+    ///
+    /// It is also `nil` if the multi-lock's transaction had no room for this information. `zklock ls` then does not
+    /// show the contender as waiting either.
     public var awaitedLock: NodePath?
     /// The ``QueueLinks`` of a multi-lock that may have had to wait.
     var links: [NodePath]?

@@ -46,6 +46,9 @@ final class LockMetrics: Sendable {
 
 #if MetricsSupport
 /// The metrics of all locks of one backend, with a limit on the number of series.
+///
+/// After 200 paths of elections and jobs, their `waiting`, `terms`, `failures`, `lost` and `running_for` metrics report
+/// further paths as `other`.
 final class MetricsRegistry: Sendable {
     /// The limit on the combinations of a recipe and a name. It applies separately to the paths of elections and jobs.
     static let maximumNames = 200

@@ -70,6 +70,9 @@ final class LockSeries: Sendable {
 }
 
 /// The instruments that add up all locks of a backend.
+///
+/// `zookeeper.lock.wait` covers every wait, and has the dimension `outcome`. `zookeeper.lock.lost` counts leases and
+/// whole batches, but not the single items of a batch.
 struct LockTotals: Sendable {
     let waiting: MetricsBackend.Gauge
     let held: MetricsBackend.Gauge

@@ -7,6 +7,9 @@ import _ZooKeeperMutex
 
 /// A swift-distributed-tracing span for a wait, or for the work done under a lock. Spans are created only if the
 /// `DistributedTracingSupport` trait is enabled and the application has a tracer.
+///
+/// Both spans are children of the calling task's span. The span of a wait has the attribute `zookeeper.lock.token` only
+/// if the lock was granted, and its outcomes are those of the metric `zookeeper.lock.wait`.
 final class LockSpan: Sendable {
     #if DistributedTracingSupport
     private let span: any Span

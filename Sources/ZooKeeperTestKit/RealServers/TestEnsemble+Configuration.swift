@@ -5,6 +5,8 @@ extension TestEnsemble {
         /// The settings of each member. Its `additionalSettings` override all others.
         ///
         /// The default is the `TestServer` configuration with a 128 MB heap, which `jvmOptions` can override.
+        ///
+        /// Its `tls` and `sasl` settings secure the connections of clients, but not those between members.
         public var member: TestServer.Configuration
         /// The number of ticks that a follower may take to connect to the leader and catch up. Must be at least 1.
         /// Default: 20.

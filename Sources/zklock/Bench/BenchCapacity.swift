@@ -2,6 +2,20 @@ import ZooKeeper
 import _ZooKeeperToolArguments
 
 /// The measured request rate, and the number of clients that would saturate it.
+///
+/// Each client sends about eight requests per session timeout, however many locks it holds. For example, 1,000 clients
+/// with a timeout of 12 s send 640 requests per second. A read-write lock takes two writes, like a plain lock, and a
+/// call for a few unused keys takes three. Calls that time out in the queue count too. A client combines its writes
+/// only if it has dozens of concurrent calls.
+///
+/// If the servers' CPU is the bottleneck, use a longer session timeout, and spread the clients over observers. If their
+/// memory is, increase the JVM heap on every server, because each stores all the data, and use a garbage collector with
+/// short pauses.
+///
+/// Every write waits for the disk of the transaction log, which also records heartbeats and failed writes. The bytes
+/// that a call adds to it vary with your paths, labels, payloads and results. All members log the same writes, so their
+/// disks fill at about the same time. After you set `autopurge.purgeInterval=1`, restart the servers one at a time.
+/// Each then purges at its start, as well as every hour.
 struct BenchCapacity: Sendable {
     enum Subject: String, Sendable {
         /// The requests that keep the session of an idle client alive.

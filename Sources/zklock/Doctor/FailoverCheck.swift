@@ -5,6 +5,16 @@ import _ZooKeeperToolArguments
 /// Estimates whether a holder keeps its lock when its server or the leader stops responding.
 ///
 /// The estimates follow the steps of the client's `FailoverPolicy`, for a lease with the least time that it can have.
+///
+/// Because a new leader first writes a snapshot, the check may advise a longer session timeout if the servers store
+/// more than about 100,000 znodes. It does not check whether the TLS handshakes of all clients fit into an election.
+///
+/// If the leader, or the disks of a majority, pause for about `syncLimit` ticks, the servers hold an election. Holders
+/// keep their locks within the pause tolerance, but all clients reconnect, and their writes in flight have an unknown
+/// outcome. A paused follower affects only its own clients.
+///
+/// With ZooKeeper's sample configuration, a silent leader stops all grants for more than 10 s, even if a session
+/// timeout of 30 s lets the holders keep their locks.
 struct FailoverCheck {
     /// A kind of client, which has the default settings apart from its session timeout and tick.
     struct Holder {

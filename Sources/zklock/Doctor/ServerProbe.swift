@@ -117,12 +117,25 @@ struct ServerResponse {
     }
 
     /// Whether the version may omit znodes from listings after it has loaded a snapshot. No fixed release is known.
+    ///
+    /// A server loads a snapshot when it restarts or rejoins the ensemble. The paths of keys and other containers are
+    /// recreated routinely, so a holder can be missing from its queue. If a lock is shared with clients that create no
+    /// witnesses, it can get two holders whose leases are both valid, and the server can repeat those clients' sequence
+    /// numbers if it becomes the leader.
+    ///
+    /// A recreated ancestor, such as `/shop` or the parent of stripes, is a risk only if it is deleted and created
+    /// again while a server writes a snapshot, and the lock's path is created before that snapshot reaches it. If the
+    /// server restarts from that snapshot, it omits the path from its next one. If it then restarts from that one too,
+    /// it loses the path, and a lock that is still held gets a second holder. A batch item's record can be lost in the
+    /// same way.
     static func mayHideChildren(_ version: [Int]) -> Bool {
         !version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 5] : [3, 9, 4])
     }
 
     /// Whether the version may accept `deleteContainer` from a client, a request for which it checks no ACL
     /// (CVE-2026-79993).
+    ///
+    /// Any client can then delete a znode that has no children and is not ephemeral. A holder's znode is not affected.
     static func mayDeleteWithoutPermission(_ version: [Int]) -> Bool {
         version.lexicographicallyPrecedes(version.starts(with: [3, 8]) ? [3, 8, 7] : [3, 9, 6])
     }
@@ -133,6 +146,19 @@ struct ServerResponse {
     }
 
     /// The versions that have all known security fixes.
+    ///
+    /// These versions still have the snapshot replay bug, so `zklock doctor` warns about them too. Debian 12 and 13
+    /// package 3.8.0 and 3.9.3, so use Apache's release in production. The library's minimum is 3.5.3 because it needs
+    /// container znodes.
+    ///
+    /// Version 3.9.2 has neither ZOOKEEPER-4785, ZOOKEEPER-4925 nor the snapshot replay bug, but lacks the fixes for
+    /// followers that rejoin (ZOOKEEPER-4394 and ZOOKEEPER-4712) and for servers that cannot load their data
+    /// (ZOOKEEPER-4846). ZOOKEEPER-4306 affects 3.6.0 and later. ZOOKEEPER-4839 has been seen with Debian's build of
+    /// 3.8.0. Stalled commits with `forceSync=no` have been seen with 3.8.0, but not with 3.9.5.
+    ///
+    /// ClickHouse Keeper implements ZooKeeper's protocol, but has not been tested with this library, and the lease
+    /// guarantees do not apply to it. A member that shuts down closes its sessions immediately (ClickHouse#41215), and
+    /// a client loses its locks whenever it reconnects.
     static let recommendedVersions: String = "3.9.7 or later (or 3.8.8)"
 
     /// The versions that the tests run on.

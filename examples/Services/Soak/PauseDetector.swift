@@ -3,6 +3,10 @@ import Synchronization
 
 /// Records the periods in which this process did not run, because it was suspended or the CPUs were busy. Delays caused
 /// by such pauses are not violations.
+///
+/// A paused holder must be notified within 50 ms after its process resumes, excluding the longest time that any thread
+/// waited for a CPU. A notification passes through several threads, whose waits add up, so saturated CPUs can cause a
+/// report of a late stop.
 final class PauseDetector: Sendable {
     /// The nanoseconds that each thread has spent waiting for a CPU, keyed by thread ID.
     private typealias Waits = [String: Int64]

@@ -1,6 +1,12 @@
 import ArgumentParser
 
 /// Whether faults overlap. Overlapping faults test safety, but rarely meet the conditions for keeping a lock.
+///
+/// Overlapping faults last from 0.1 s to 10 s, so the shortest go unnoticed and the longest can expire every session.
+/// Single faults come about every 6 s, on the eligible server with the most connections. Each round of them has a
+/// stalled proxy, a paused follower, a new address, an isolated follower and one other fault. A stall lasts 3 s, which
+/// no lease outlasts. To keep the servers prompt, workers then start only `long-hold` work, except that two of them run
+/// `recipes` slowly.
 enum Schedule: String, Codable, CaseIterable, ExpressibleByArgument {
     /// Each group of faults runs independently of the others.
     case overlapping

@@ -14,6 +14,25 @@ extension ZooKeeperClient {
     ///
     /// A body cannot end while it awaits this method. If one of the client's bodies runs this method or cancels it, the
     /// method therefore returns without waiting for that body, and the client closes in the background.
+    ///
+    /// A lease from `acquire` has no body, so the client keeps that lock until you release it or its `validUntil` has
+    /// passed.
+    ///
+    /// List the client first in a service group. Otherwise, its shutdown rejects the lock calls of running requests and
+    /// cancels the leader. Any HTTP server can share the group if it is a `Service` that finishes its running requests
+    /// at a graceful shutdown. In a Hummingbird application, you can also call `application.addServices(client)`.
+    ///
+    /// A group's graceful shutdown affects a service, and the tasks that it starts, only after all services that are
+    /// listed after it have ended. If such a task is waiting outside a body, a method with a body throws
+    /// `CancellationError`, even if it would return `nil` on a timeout. A batch claim is affected only if it is waiting
+    /// in an outage. A lock that the task requests afterwards is still acquired if it is free, and otherwise the call
+    /// throws the same error. To cancel a worker's running body instead of letting it finish, wrap the worker's loop in
+    /// `cancelWhenGracefulShutdown`, and catch the `CancellationError`.
+    ///
+    /// A group cancels all of its services if one of them throws, or after its `maximumGracefulShutdownDuration`. Every
+    /// call that is waiting for a lock then fails, and every lease and batch is lost with the reason `clientClosed`. If
+    /// a holder is still running after one session timeout, the client logs an error and closes anyway. Neither that
+    /// duration nor `maximumHold` ends a body that ignores its cancellation.
     public func run() async {
         guard !isAwaitedByOwnBody else { return await runInsideBody() }
         let bodies = await bodiesThatMayAwait {
@@ -52,18 +71,33 @@ extension ZooKeeperClient {
     /// Closes the client gracefully, after the current lock holders have finished.
     ///
     /// - Calls that are waiting for a lock, permits, leadership, a batch or a turn fail with
-    ///   ``ZooKeeperError/Code/closed``, and so do all later attempts. Calls made inside a holder's body are exempt, so
-    ///   that the holder can finish. Tasks that a body starts are exempt only within limits, so that a chain of
-    ///   holders cannot prolong the shutdown indefinitely.
+    ///   ``ZooKeeperError/Code/closed``, and so do all later attempts. The error has the category `shuttingDown`, even
+    ///   for a method with a body. Calls made inside a holder's body are exempt, so that the holder can finish. Tasks
+    ///   that a body starts are exempt only within limits, so that a chain of holders cannot prolong the shutdown
+    ///   indefinitely, provided that each body ends once its lock calls have returned or thrown.
     /// - Bodies that hold a lock keep running and can still make requests. The bodies of elected leaders are cancelled.
     /// - When all holders have released their locks, the session ends and the client closes. Other clients can acquire
     ///   the locks immediately, without waiting for the session to time out.
     ///
     /// This method waits indefinitely. If you cancel the calling task, the remaining holders are stopped as described
-    /// in ``run()``.
+    /// in ``run()``. If the session expires in the meantime, the holders lose their locks.
     ///
     /// When you call this method from a holder's body, it starts the shutdown and returns without waiting, because the
-    /// client cannot close until that body has ended.
+    /// client cannot close until that body has ended. A body's child tasks, which include the services of a nested
+    /// service group, count as part of that body.
+    ///
+    /// In a `Task { }`, the method does wait, so the body must not await that task. Such a task can acquire locks while
+    /// the body that started it is running, except that body's own lock. A body that began during the shutdown lets
+    /// only its child tasks acquire locks, up to a limited depth.
+    ///
+    /// A shutdown waits behind a burst of requests only for work in progress: a holder, a record of finished work, a
+    /// claim or its release, a change of permits or stripes, or the first element of a sequence. It discards other
+    /// waiting requests, so await your writes first. If it is still waiting after one session timeout, the client logs
+    /// a warning.
+    ///
+    /// Behind a burst, a waiter or the release of a lock delays the shutdown by a few seconds, after which the end of
+    /// the session deletes their znodes. A call that has not joined a queue yet, such as `RunOnce.value`, gets one
+    /// `requestTimeout`.
     public func shutDown() async {
         guard !isAwaitedByOwnBody else { return shutDownInBackground() }
         _ = beginShutdown(.draining)

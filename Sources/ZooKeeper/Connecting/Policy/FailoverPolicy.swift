@@ -10,6 +10,14 @@
 /// 3. The session moves to the probe's server, and renews its lease.
 ///
 /// The probe's responses arrive on the same event loop as the session's, so a busy client cannot overlook a response.
+///
+/// A holder keeps its lock if opening a connection takes at most 1/30 of the session timeout. If the leader is paused
+/// or partitioned, that limit is 1/60, `syncLimit` ticks last at most 1/8 unless the client knows the tick, and the
+/// election and the new leader's snapshot take less than a second. Behind a shared load balancer, each of the holder's
+/// few attempts may reach the stalled server again.
+///
+/// A session without holders moves at most once per session timeout, and not while one of the application's writes is
+/// pending.
 struct FailoverPolicy: Sendable {
     enum Action: Hashable, Sendable {
         /// Open a probe that gives each server this long to respond. `isRetry` is set if an earlier probe has failed during

@@ -7,6 +7,13 @@ import _ZooKeeperMutex
 /// recreated during a snapshot, the server cannot load the snapshot. Before a session's first path with some ACL can be
 /// deleted, an ``AnchorSearch`` therefore ensures that a lasting znode has that ACL too. Any znode protects its ACL in the
 /// whole tree. Delete this file when those servers are no longer supported.
+///
+/// The bug has been seen with Debian's 3.8.0 and with 3.9.5. According to the servers' source code, it also affects
+/// 3.8.4, 3.9.2 and later. It applies to the open ACL too. `ACL.creator` is a different ACL for each login, so each
+/// login has its own anchor.
+///
+/// An ACL whose paths only 1.0.2 and earlier create remains exposed. A running session does not notice that its anchor
+/// was deleted, or that its chroot has another ACL.
 struct ACLAnchors: Sendable {
     /// The most ACLs that one session protects.
     fileprivate static let maximumACLs: Int = 1024

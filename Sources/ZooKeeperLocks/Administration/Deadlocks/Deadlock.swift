@@ -36,6 +36,24 @@ extension Deadlock: CustomStringConvertible {
 }
 
 /// The result of a search for deadlocks.
+///
+/// A cycle is reported even if one of its waits has a timeout, or runs in a child task that its body will cancel. A
+/// `zklock run` is assumed to wait for every `zklock` that its command starts, even in the background. A cycle is
+/// missed if one of its steps involves any of the following:
+///
+/// - A lease from `acquire()` or a batch claim, because neither is tied to a `withLock` body.
+/// - A wait in an unstructured `Task`, which the enclosing body may or may not await. Child tasks are covered.
+/// - A task that waits for a lock with per-process fairness, because the tasks share one record. A task that holds a
+///   turn and waits for another kind of lock is covered.
+/// - A wait in a Swift application for which the only enclosing lock is that of the `zklock run` that started it.
+/// - A nested wait in another library, or in 0.1.0 or 0.2.0 of this one.
+/// - A lock outside the searched path, in another ensemble, or without read permission.
+/// - A wait for something other than a lock's queue, such as a database row.
+/// - A task that holds more than about a hundred locks, or waits for a very large multi-lock.
+///
+/// The check that a waiting task makes by itself follows the records from its own locks instead of searching the tree.
+/// It reads a limited number of znodes, and finds only cycles whose clients all use the same chroot. Its warning has
+/// the cycle in the metadata `zookeeper.lock.deadlock`.
 public struct DeadlockReport: Hashable, Sendable {
     /// The cycles that were found. Breaking the victim of each one ends all of them.
     public var deadlocks: [Deadlock]

@@ -6,6 +6,8 @@ extension ZooKeeperClient {
     /// This method lists every znode in the subtree and reads each queue that has more than one contender. It confirms
     /// a cycle with a second read, and changes nothing. The report is empty if `root` does not exist.
     ///
+    /// To keep the search short, pass the closest common parent of your locks.
+    ///
     /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to list `root` itself, or
     ///   one of the errors common to all requests.
     public func deadlocks(under root: NodePath) async throws(ZooKeeperError) -> DeadlockReport {

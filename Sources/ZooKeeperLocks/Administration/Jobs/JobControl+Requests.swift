@@ -11,9 +11,13 @@ extension JobControl {
     /// Asks one of the job's instances to run the job, and waits for the outcome.
     ///
     /// The run starts as soon as no other run is in progress, even if the job is paused or the period is complete. If
-    /// it succeeds, its period is complete. If it fails, it is not retried. Callers that make a request before an
-    /// instance has started it share one run. Cancelling the calling task withdraws the request, but does not stop a
-    /// run that has started.
+    /// it succeeds, its period is complete. If it fails or its instance stops, it is not retried, and the state of the
+    /// period does not change. Callers that make a request before an instance has started it share one run. Cancelling
+    /// the calling task withdraws the request, but does not stop a run that has started.
+    ///
+    /// By default, the run belongs to the latest period even if that period is still waiting for its jitter. The body
+    /// receives the period's scheduled time, so a body that uses it as an idempotency key finds nothing to do for a
+    /// complete period.
     ///
     /// - Parameters:
     ///   - scheduledTime: The ``JobRun/scheduledTime`` of the period to run, or `nil` for the latest period whose

@@ -7,6 +7,12 @@ extension JobControl {
     /// requested runs still start. The instance holds the job's lock until the body has ended. Cancelling the calling
     /// task does not undo a stored stop.
     ///
+    /// A stopped run has a ``JobRun/stop`` and the outcome `failed`, or `interrupted` after a crash. It resets the
+    /// gauge `zookeeper.job.last_failed`. To keep the job stopped, first pause it and withdraw any request.
+    ///
+    /// The stop stays in effect if the run has not ended within `timeout`. Between two attempts of a period, no run is
+    /// in progress, so this method does nothing and the retry still starts.
+    ///
     /// - Parameters:
     ///   - reason: Why the run is stopped, in at most 1,024 bytes. If it was already stopped, the first reason is kept.
     ///   - user: Who stops the run, in at most 256 bytes. The default is the user who runs this process.

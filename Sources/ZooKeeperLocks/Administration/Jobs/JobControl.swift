@@ -17,6 +17,14 @@ import Foundation
 /// format, or one of the errors common to all requests. A change that conflicts with other writes is retried until the
 /// client's request timeout has passed, and then throws `requestTimedOut`. A change that returns has taken effect, and one
 /// that throws with `outcomeIsUnknown` may have. See <doc:OperatingJobs>.
+///
+/// An operation is retried after a lost connection, but takes effect at most once. A `pause` or `resume` fails if
+/// another operator has meanwhile changed the job, so that its outcome is unknown. The recorded user name is only a
+/// label, which the servers do not verify.
+///
+/// To run, pause or resume a job, a client needs the `create` and `read` permissions on the job's path, and `read` and
+/// `write` on its children. Only a run also needs `delete` on the path. To remove a job, it needs `read` and `delete`
+/// on the path, and `read` on its children.
 public struct JobControl: Sendable {
     let store: JobStore
     var clock: any JobClock = SystemJobClock()
@@ -83,6 +91,8 @@ public struct JobControl: Sendable {
     /// A period that became due during the pause runs only with ``ScheduledJob/Options/makesUpMissedPeriod``, or if one
     /// run lasted for the whole pause.
     ///
+    /// After the pause, the retries of a failed period continue.
+    ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
     public func resume() async throws(ZooKeeperError) {
         let isInEffect: (JobControlRecord) -> Bool = { $0.pause == nil }
@@ -94,7 +104,8 @@ public struct JobControl: Sendable {
 
     /// Deletes the job's record, history, pause and pending request. It has no effect if there is no job at ``path``.
     ///
-    /// Stop the job's instances first. Otherwise they run it again from their next period.
+    /// Stop the job's instances first. Otherwise they create it again, without its pause, and run it from their next
+    /// period.
     ///
     /// - Throws: `ZooKeeperError` with the code `notEmpty` if a run is in progress or about to start.
     public func remove() async throws(ZooKeeperError) {

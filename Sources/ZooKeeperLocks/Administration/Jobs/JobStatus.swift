@@ -39,6 +39,8 @@ public struct JobStatus: Hashable, Sendable {
     ///
     /// The instances update this time in each period. It is in the past if none is running, or if all of them are
     /// waiting for a run in progress or for their jitter. While the job is paused, it can be up to 10 s behind.
+    ///
+    /// This time does not show a pending retry, and does not include the jitter.
     public var nextScheduledTime: Date?
     /// The pause, or `nil` if the job is not paused.
     public var pause: Pause?

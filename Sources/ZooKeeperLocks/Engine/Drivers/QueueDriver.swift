@@ -3,6 +3,25 @@ import ZooKeeper
 import _ZooKeeperMutex
 
 /// Drives the ``QueueMachine`` of a contender that waits in one queue.
+///
+/// A handover takes these round trips, whatever the length of the queue:
+///
+/// | Next waiter | Round trips | Reason |
+/// |---|---:|---|
+/// | Any but those below | 1 | It learns in advance that it is next. |
+/// | A writer directly behind a writer | 2 | It rules out a downgrade. |
+/// | A writer behind more than 32 readers, or short of watches | 2 | It lists the queue again. |
+/// | A contender for permits | 2 | It counts the permits in use. |
+/// | Further waiters for which permits are free | 2 to 5 | The first waiter wakes up to 128 of them together. |
+///
+/// Each of these can add one round trip:
+///
+/// - The previous holder kept the lock for less than a round trip, so the waiter is still confirming that it is next.
+/// - The waiter lacks a recent quorum write. To limit the load, only a waiter that is next in line sends one in
+///   advance.
+/// - The holder's version of the parent is stale, so it repeats its release.
+/// - The previous writer has left no record, because it has downgraded or uses another library or an earlier release.
+/// - An ACL prevents the waiter from reading its own znode or its predecessor's, so it must list the queue.
 final class QueueDriver: MachineDriver {
     typealias Machine = QueueMachine
 

@@ -7,6 +7,8 @@ public struct ClaimedItem: Hashable, Sendable, Identifiable {
     public var fencingToken: FencingToken
     /// The attempt number. It starts at 1, increases with each owner that does not release the item cleanly, and resets
     /// after a clean release. It also counts owners that never started the item, so it is not a count of failures.
+    ///
+    /// Do not use this number to abandon an item. Count the item's failures in your database instead.
     public var attempt: Int
     /// The previous owner, if it did not release the item cleanly. This is `nil` on the first attempt, or if that owner
     /// is unknown.

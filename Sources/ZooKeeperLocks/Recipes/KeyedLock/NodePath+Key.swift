@@ -8,7 +8,7 @@ extension NodePath {
     /// ```
     ///
     /// The name is encoded as in a ``KeyedLock``, and `KeyedLock.key(of:)` decodes it. Unlike a keyed lock, a recipe at
-    /// this path does not delete the path after use; see <doc:LockPaths>.
+    /// this path does not delete the path after use; see <doc:StoredZnodes>.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the key is empty or exceeds
     ///   ``KeyedLock/maximumKeyLength``, or `invalidPath` if the resulting path is too long.

@@ -13,6 +13,26 @@
 ///
 /// A conforming type needs to implement only ``acquireLease(timeout:)``. To accept only the real locks, and use all of
 /// ``Lease`` in the body, write `some Lockable<Lease>` or `any Lockable<Lease>`.
+///
+/// This test double excludes no other task and never cancels a body:
+///
+/// ```swift
+/// struct FakeLock: Lockable {
+///     struct Grant: LockLease {
+///         let fencingToken = FencingToken(rawValue: 1)
+///         func checkHeld() {}
+///         func release() {}
+///     }
+///
+///     var isBusy = false
+///
+///     func acquireLease(timeout: Duration?) throws -> Grant {
+///         if isBusy { throw LockError.timedOut(.root, ahead: 1, holder: nil) }
+///         return Grant()
+///     }
+/// }
+/// let result = try await FakeLock(isBusy: true).withLockIfAvailable { _ in "sold" }  // Returns nil.
+/// ```
 public protocol Lockable<Grant>: Sendable {
     /// The lease that a holder receives.
     associatedtype Grant: LockLease

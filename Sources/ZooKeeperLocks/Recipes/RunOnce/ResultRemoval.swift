@@ -10,6 +10,8 @@ extension ZooKeeperClient {
     /// lock named `%removal` under `parent`, which has an open ACL. If a full quota leaves no room for that lock, the
     /// method needs the `write` permission on `parent`, and returns early if another removal is running.
     ///
+    /// A process that hangs during a removal blocks the other removals under `parent` until you stop it.
+    ///
     /// - Returns: The number of results whose removal the servers have confirmed. After a lost connection or a busy
     ///   server, some results can remain until the next call.
     /// - Throws: The errors of ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, or `CancellationError` at a

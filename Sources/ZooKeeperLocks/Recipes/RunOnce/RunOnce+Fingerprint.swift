@@ -8,6 +8,9 @@ public import Foundation
 
 extension RunOnce {
     /// The error for a call whose path belongs to a request with another ``Options/fingerprint``. Its body has not run.
+    ///
+    /// Its category is `invalidUse`. `current()` can throw only `ZooKeeperError`, so it reports a mismatch with the
+    /// code `invalidArgument`, which has the same category.
     public struct FingerprintMismatch: LocalizedError, Hashable, CustomStringConvertible {
         /// The path of the result.
         public let path: NodePath

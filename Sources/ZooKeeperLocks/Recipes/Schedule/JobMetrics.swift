@@ -5,6 +5,13 @@ internal import CoreMetrics
 #endif
 
 /// The metrics of one scheduled job. Every instance reports the shared record, not only its own runs.
+///
+/// `zookeeper.job.running_for` is updated once a second, and is 0 while this process does not hold the job's lock.
+/// `last_start` is in seconds since 1970. `last_failed` is 0 if the attempt was stopped, whether by an operator or
+/// together with its instance, and removing the job resets it.
+///
+/// A period that was due during the latest pause is counted as `paused` in `zookeeper.job.skipped`, even if no instance
+/// was running.
 struct JobMetrics: Sendable {
     #if MetricsSupport
     private let path: NodePath

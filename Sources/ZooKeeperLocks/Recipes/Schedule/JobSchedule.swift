@@ -7,6 +7,12 @@ public import Foundation
 #endif
 
 /// The times at which a ``ScheduledJob`` runs. Each time starts a *period*, which lasts until the next one.
+///
+/// Local times follow the installed `tzdata`, and a running job notices an update. A zone without a file, such as a
+/// fixed offset, has Foundation's rules. To create a named `TimeZone`, an application must `import Foundation`, without
+/// which `TimeZone.current` is silently GMT.
+///
+/// Machines with different versions of `tzdata` can calculate different periods for the same job.
 public struct JobSchedule: Sendable {
     let nextTime: @Sendable (_ after: Int64) -> Int64?
     /// A human-readable description, which is the same on all instances that have the same schedule.
@@ -61,6 +67,8 @@ public struct JobSchedule: Sendable {
     /// See <doc:ScheduledJobs#Cron-expressions> for the syntax and for changes of the clocks. If the expression is invalid
     /// or can never match, the schedule has no dates, and creating a job with it throws an error that names the field.
     /// A prefix such as `CRON_TZ=Asia/Tokyo` or `TZ=UTC` replaces `timeZone`.
+    ///
+    /// The expression can be the schedule of a crontab line or of a Kubernetes CronJob.
     public static func cron(_ expression: String, in timeZone: TimeZone) -> JobSchedule {
         do {
             let expression = try CronExpression(expression)

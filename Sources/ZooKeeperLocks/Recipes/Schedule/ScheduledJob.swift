@@ -17,6 +17,28 @@ public import Foundation
 ///
 /// A completed period runs again only on request, whatever the instances' clocks say. If the runner crashes or throws,
 /// another instance retries the period, so the body must tolerate a partial earlier attempt. See <doc:ScheduledJobs>.
+///
+/// The instance whose clock is furthest ahead usually runs the job, and the others then wait until their clocks reach
+/// the next period. To limit that gap, an instance skips a period and logs an error if it starts more than an hour, and
+/// more than one period, after the ZooKeeper leader's current time. After a downtime, the first instance reports up to
+/// 1,000 missed periods.
+///
+/// After a change of the schedule, the new one's current period runs only if the previous one missed a run or was
+/// waiting for its jitter, and the previous one's retries do not continue. A client reports an error if one of the
+/// job's znodes has a newer format or other data, and never overwrites or deletes it.
+///
+/// A requested run changes the `last_` gauges only if it ends a period. After a process's last instance has stopped,
+/// its gauges keep their values until the job is removed, which a process watches for up to 200 jobs.
+///
+/// If the servers stop responding after the body has returned, the runner records the outcome later, even if its lease
+/// ends in the meantime. A shutdown waits up to two session timeouts for that record, and the period may run again if
+/// it stops waiting. A second client with a longer session timeout lets a job survive longer outages, but delays the
+/// retry after a crash by that timeout.
+///
+/// An instance logs a skipped period as a warning, or as a notice if the job was paused. The metric
+/// `zookeeper.job.skipped` also counts a period as `missed` if it ends before a cancelled attempt can be repeated.
+///
+/// Each run holds the job's lock, so two runs overlap only in the cases in which any two holders can.
 public struct ScheduledJob: Sendable {
     /// The options for a scheduled job. Use the same ones on all instances.
     public struct Options: Sendable {
@@ -41,6 +63,25 @@ public struct ScheduledJob: Sendable {
         /// with the same schedule do not start together. The job's path decides where in that range. The job behaves as if its
         /// schedule were shifted by that delay, so a period lasts until the next one's delay has ended, and ``maximumLateness``
         /// counts from the delayed start. The body still receives the scheduled time. Requested runs are not delayed.
+        ///
+        /// The delay is a fixed fraction that depends on the path without the client's chroot, so all instances agree
+        /// on it. Do not shift the jobs' schedules instead, because that changes the scheduled times, and can repeat a
+        /// period.
+        ///
+        /// - Make-up runs are not spread, because their periods are already due, so all of them begin when the instance
+        ///   starts. During a delay, an instance makes up the previous period, and then runs the waiting one when it is
+        ///   due. With ``makesUpMissedPeriod``, even a first deployment does so.
+        /// - A period can start early, through a request or an instance with less jitter. It still completes only once,
+        ///   but the previous period then gets no further attempt.
+        /// - A deployment takes over a waiting period if that is the new schedule's current or next period. Otherwise
+        ///   the new instance logs a warning, and runs its current period instead if that has a later scheduled time.
+        /// - A removed or reduced jitter can still allow one late run. For its first attempt, ``maximumLateness``
+        ///   counts from the old due time, and for its retries from the new one, which can rule them out.
+        ///
+        /// Evenly spaced periods keep their spacing. At least half of a period remains before the next one is due, even
+        /// if the periods differ in length or a deployment changes the jitter. Retries, make-up runs, missed periods
+        /// and pauses all follow the delayed times, but the job stores and reports the scheduled time without the
+        /// delay.
         public var maximumJitter: Duration?
         /// Whether the job also runs the current period at its first deployment, and after a pause in which that period became
         /// due. The default is `false`. An instance always runs a current period that a restart has missed.
@@ -50,6 +91,9 @@ public struct ScheduledJob: Sendable {
         /// ``DistributedLock/Options/maximumHold``.
         public var maximumHold: Duration?
         /// The clock for the schedule and for the times in these options, or `nil` to use the system's wall clock.
+        ///
+        /// The schedule, the jitter, the retry delays, `maximumLateness` and `maximumHold` all follow this clock. If
+        /// you set a clock, the job does not compare it with the servers' clock.
         public var clock: (any JobClock)?
 
         /// Creates options, with the default for each omitted argument.
@@ -129,6 +173,8 @@ public struct ScheduledJob: Sendable {
     /// The method returns when the calling task is cancelled, when the client or the task's service shuts down, or when
     /// a schedule other than ``JobSchedule/onRequest`` has no more dates. A graceful shutdown lets a running body
     /// finish. The method keeps retrying while the servers are unavailable.
+    ///
+    /// A client runs only one job at a path. Calls on the same value or from the same source line count as one job.
     ///
     /// - Parameters:
     ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.

@@ -9,6 +9,14 @@ public import Foundation
 #endif
 
 /// A service that takes part in a scheduled job. See ``ScheduledJob/service(file:line:_:)``.
+///
+/// A group stops its services one at a time, so the job keeps starting runs while the services after it finish. Such a
+/// run can outlast the time that is left for the shutdown, and cannot use a service that has already stopped. To
+/// prevent that, list the job last. If you list it after an HTTP server, the server keeps accepting requests until a
+/// running body has finished.
+///
+/// Outside any group, the service returns when the client shuts down. In a group, it waits for that group's shutdown,
+/// until three session timeouts after the client has closed.
 public struct ScheduledService: Service {
     fileprivate let job: ScheduledJob
     fileprivate let body: @Sendable (Date, Lease) async throws -> Void

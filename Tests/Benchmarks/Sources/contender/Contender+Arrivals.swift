@@ -4,6 +4,16 @@ import ZooKeeperLocks
 
 extension Contender {
     /// Locks a new key for each arrival of a fixed schedule, whether or not the earlier calls have finished.
+    ///
+    /// Call *n* is due *n* / `rate` seconds after the start, and the client starts the due calls every millisecond. A
+    /// call's wait and timeout both begin when it is due, so a client that falls behind cannot hide the delay. The
+    /// response's `tally` counts only the events between `ramp_seconds` and `seconds`, and before their call's
+    /// deadline. Its `failures` exclude timeouts and rejections by the limit on waiting calls.
+    ///
+    /// The coordinator sets the rate to a multiple of the *capacity*, which it measures before every step: the higher
+    /// rate of the `keys` workload with 64 or 512 tasks, as the median of three rounds. Curator blocks a thread, so it
+    /// gets the number of threads that reached its capacity. They take the newest call from a queue that drops expired
+    /// calls, so its figures include load shedding that Curator does not provide.
     static func arrivals(_ request: Request, _ sessions: Sessions) async throws -> Response {
         guard let schedule = request.schedule else { return Response(error: "the request has no schedule") }
         let lock = try await sessions.first(1)[0].keyedLock(request.path)
@@ -11,7 +21,7 @@ extension Contender {
     }
 }
 
-/// One run of a schedule; see PROTOCOL.md. Times are in seconds since its start.
+/// One run of a schedule. Times are in seconds since its start.
 final class Arrivals: Sendable {
     struct Schedule: Codable {
         var rate: Double

@@ -23,6 +23,18 @@ struct ScheduledCall: Codable {
 }
 
 extension Contender {
+    /// Checks that more calls never complete much less work. Each cell of the report is a process with 20 clients and a
+    /// round trip of 50 ms, and counts the bodies that complete in 14 s after a ramp of 4 s. The calls are random with
+    /// a fixed seed. In a `-wait` row they have a timeout of 2 s, in a `-try` row they do not wait, and in a `-cancel`
+    /// row they are cancelled after 2 s.
+    ///
+    /// The saturating demand (1×) is calculated, so that a slow recipe cannot lower its own demand. An ideal lock is
+    /// occupied for the body plus one round trip. Calls that wait saturate it at that rate, and calls that do not wait
+    /// when they keep it 80% busy, according to Erlang's loss model.
+    ///
+    /// A cell is low below 70% of its row's highest rate, and fails below 50%. The same limits apply to that rate
+    /// compared with the ideal one. A read-write lock has no highest rate, because any number of readers can run while
+    /// the writers fail, so its cells are compared only with those at a lower demand.
     static func demand(_ request: Request, _ sessions: Sessions) async throws -> Response {
         guard let recipe = request.recipe, let calls = request.calls else {
             return Response(error: "the request needs a recipe and calls")

@@ -2,6 +2,12 @@ import ZooKeeper
 
 extension Contender {
     /// Runs tasks on many sessions, each of which makes one call after another, optionally at a fixed total rate.
+    ///
+    /// The coordinator runs 200 tasks on 50 sessions, without pauses or at 100 calls a second, which leaves a client no
+    /// writes to group. It counts writes as the increase of the zxid or of etcd's Raft index, so they include failed
+    /// ones. Container cleanup is disabled, and each remaining key path counts as a *deferred* write. Heartbeats are
+    /// counted from the server's log and subtracted, because a long session timeout would also hide the sweeps. Rates
+    /// and latencies come from one short run, so they vary much more than the counts.
     static func fleet(_ request: Request, _ sessions: Sessions) async throws -> Response {
         guard let recipe = request.recipe else { return Response(error: "the request has no recipe") }
         let clients = try await sessions.first(request.sessions ?? 1)

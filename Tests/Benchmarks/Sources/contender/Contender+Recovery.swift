@@ -4,6 +4,16 @@ import ZooKeeperLocks
 
 extension Contender {
     /// Calls several recipes while the coordinator causes a fault. The clients are new, so no earlier fault affects them.
+    ///
+    /// Three clients with the manual's settings for a service start 300 calls a second, and the fault begins after 4 s.
+    /// The only server is stopped, frozen or loses its packets for 3, 7 or 16 s, or the leader of three is killed or
+    /// frozen. In the `holding` variants, each client also leads an election, so it does not risk a reconnect for a new
+    /// lease.
+    ///
+    /// A call counts at the time when it was due, and only if it succeeded within 0.25 s, so a backlog that completes
+    /// in a burst does not count. The rate is back when every later window of 0.5 s has 90% of the earlier rate. The
+    /// recovery counts from the end of a pause, and otherwise from the last client's first reconnect. *Busy but free*
+    /// counts the `busy` errors of calls during which no body ran with any of their keys.
     static func recovery(_ request: Request, _ sessions: Sessions) async throws -> Response {
         guard let recipes = request.recipes, let calls = request.calls, let unixStart = request.start else {
             return Response(error: "the request needs recipes, calls and a start")

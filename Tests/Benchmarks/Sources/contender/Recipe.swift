@@ -2,7 +2,7 @@ import Synchronization
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The recipe that a workload calls; see PROTOCOL.md.
+/// The recipe that a workload calls.
 struct Recipe: Codable {
     enum Kind: String, Codable {
         case lock, keyed, readWrite = "read-write", semaphore, batch, turns, multi, striped, once, election

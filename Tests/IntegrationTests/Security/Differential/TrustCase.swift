@@ -8,9 +8,9 @@ struct TrustCase: Sendable {
         case accepted
         /// Every client fails, and the error of the one without OpenSSL contains this text.
         case rejected(String)
-        /// Only the client without OpenSSL fails. Platforms.md must list the difference.
+        /// Only the client without OpenSSL fails. `TLS` must document the difference.
         case stricter(String)
-        /// The SwiftNIO transport cannot perform this handshake or read this key. Platforms.md must list the difference.
+        /// The SwiftNIO transport cannot perform this handshake or read this key. `TLS` must document the difference.
         case unsupported(String)
     }
 

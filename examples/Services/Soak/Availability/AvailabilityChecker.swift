@@ -2,6 +2,20 @@
 ///
 /// The conditions are checked against measurements as well as the injected faults. A busy machine therefore reduces the
 /// number of faults that meet them, instead of causing violations.
+///
+/// The checker examines the period from 2 s before the latest fault until the loss, or the last 4 s if they had no
+/// fault. A loss is excused by:
+///
+/// - `overlapping-faults`: a second fault of servers or connections.
+/// - `uncovered-fault`: delayed traffic, two killed servers, or a restart of all without a break.
+/// - `new-lease`: a grant between 0.5 s before and 1 s after the start of the fault.
+/// - `new-connection`: a client that was not connected throughout the 2 s before the fault.
+/// - `overloaded-worker`: an overload burst in the worker.
+/// - `delayed-worker`: more than 0.2 s in which the worker was paused, or a thread of its client was over 90% busy or
+///   waiting for a CPU.
+/// - `delayed-servers`: the same total including the slow writes of the working servers, with a limit of 0.87 s if the
+///   fault pauses the whole ensemble. A write through each proxy every 50 ms finds them, and records those of 40 ms or
+///   more in `server-N.delays`.
 struct AvailabilityChecker {
     typealias Injection = AvailabilityEvidence.Injection
     typealias Holder = AvailabilityEvidence.Holder

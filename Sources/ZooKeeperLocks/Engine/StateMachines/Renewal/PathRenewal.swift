@@ -12,6 +12,15 @@ import ZooKeeper
 /// marker, so the queue must empty first.
 ///
 /// A renewal is so rare that it polls the queue, which works with every ACL and needs no watch.
+///
+/// It costs one contender with the label `renewing the path`, one transaction, and a listing every 2 to 250 ms. It
+/// blocks the queue for at most one second plus twice the time in which the previous contenders left, and for another
+/// second if its transaction keeps failing. Readers and requests for permits wait once, and a try fails during that
+/// time. With long holds, clients therefore postpone it until the queue is empty or most of the numbers are used. After
+/// a failure, they try again at least once an hour.
+///
+/// If a path runs out nevertheless, calls wait outside its queue until that is empty. Readers and requests for permits
+/// fail if other such holders stay for three session timeouts.
 struct PathRenewal: Sendable {
     enum Action: Sendable {
         /// Send the requests in order after the pause, and pass their results to ``PathRenewal/handle(_:elapsed:)``.
