@@ -64,4 +64,15 @@ package enum ThisProcess {
         clock_gettime(CLOCK_BOOTTIME, &time)
         return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
     }
+
+    /// Returns those of the blocked signals `numbers` that have arrived, and discards them.
+    package static func takePendingSignals(of numbers: Set<Int32>) -> [Int32] {
+        var wanted = sigset_t()
+        sigemptyset(&wanted)
+        for number in numbers { sigaddset(&wanted, number) }
+        var noWait = timespec()
+        var taken: [Int32] = []
+        while case let number = sigtimedwait(&wanted, nil, &noWait), number > 0 { taken.append(number) }
+        return taken
+    }
 }

@@ -185,7 +185,7 @@ struct Guardian {
     /// of the signal, but the guardian's copy is already pending.
     private mutating func recordDirectSignals() {
         guard hasCommand else { return }
-        for number in SignalMask.takePending(of: work.stopSignals) where !SignalPipe.isIgnored(number) {
+        for number in ThisProcess.takePendingSignals(of: work.stopSignals) where !SignalPipe.isIgnored(number) {
             work.received(number)
         }
     }

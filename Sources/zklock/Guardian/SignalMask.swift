@@ -38,15 +38,4 @@ struct SignalMask: Sendable {
     func withPointer<R>(_ body: (UnsafePointer<sigset_t>) -> R) -> R {
         withUnsafePointer(to: set, body)
     }
-
-    /// Returns those of the blocked signals `numbers` that have arrived, and discards them.
-    static func takePending(of numbers: Set<Int32>) -> [Int32] {
-        var wanted = sigset_t()
-        sigemptyset(&wanted)
-        for number in numbers { sigaddset(&wanted, number) }
-        var noWait = timespec()
-        var taken: [Int32] = []
-        while case let number = sigtimedwait(&wanted, nil, &noWait), number > 0 { taken.append(number) }
-        return taken
-    }
 }
