@@ -218,12 +218,13 @@ enum Mutation: String, CaseIterable, Sendable {
         case .grantFromBeforeTheReconnect: 11
         case .syncAsRecoveryFlush: 234
         case .dataChangeGrants: 2
+        case .downgradeInTwoSteps: 2
         case .releaseRecordOfANonHead: 5
         case .ownNodeNotChecked: 3
         case .headWatchesOneHolder: 3
         case .vacancyOfAnotherParent: 125
         case .vacancyWithGaps: 2
-        case .vacancyBehindOtherReaders: 258
+        case .vacancyBehindOtherReaders: 165
         case .vacancyFromBeforeTheReconnect: 15
         case .watchJoinedTooEarly: 3
         case .lateCreateCheckedOnce: 17
