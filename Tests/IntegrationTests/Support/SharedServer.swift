@@ -9,6 +9,8 @@ import _ZooKeeperMutex
 /// process exits.
 enum SharedServer {
     static let server = Task { try await start() }
+    /// Delays container cleanup, which would interfere with tests that compare the state after each step.
+    static let containerCheckInterval = Duration.seconds(3600)
 
     private static func start() async throws -> TestServer {
         let (servers, continuation) = AsyncThrowingStream.makeStream(of: TestServer.self)
@@ -17,8 +19,7 @@ enum SharedServer {
                 var configuration = TestServer.Configuration()
                 // About a hundred tests depend on this server, and they all start at the same time.
                 configuration.startTimeout = .seconds(120)
-                // Delay container cleanup, which would interfere with tests that compare the state after each step.
-                configuration.containerCheckInterval = .seconds(3600)
+                configuration.containerCheckInterval = containerCheckInterval
                 configuration.additionalSettings["maxSessionTimeout"] = "30000"
                 // Before Java 18, the server decodes a digest password as ASCII if no locale is set.
                 configuration.jvmOptions = ["-Dfile.encoding=UTF-8"]

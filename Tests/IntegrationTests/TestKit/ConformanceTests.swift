@@ -45,7 +45,9 @@ import ZooKeeperTestKit
             let real = ConformanceRun(
                 connect: { try await ZooKeeperClient.connect(configuration) },
                 expire: { try await server.expireSession(of: $0) })
-            let ensemble = MemoryEnsemble(existsNeedsRead: try await SharedServer.existsNeedsRead.value)
+            let ensemble = MemoryEnsemble(
+                containerCheckInterval: SharedServer.containerCheckInterval,
+                existsNeedsRead: try await SharedServer.existsNeedsRead.value)
             try await ensemble.with { _ = try await $0.create(NodePath("/root")) }
             let memory = ConformanceRun(
                 connect: {
