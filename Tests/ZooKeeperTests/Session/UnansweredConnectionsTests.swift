@@ -1,6 +1,7 @@
 import TestSupport
 import Testing
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 
