@@ -5,8 +5,8 @@ struct Release: Sendable, Equatable, CustomStringConvertible {
 
     /// The first release and the latest two. `Tests/Programs/Interop/build-released` reads the commits from this list.
     static let tested = [
-        Release(version: "0.1.0", commit: "ab52edc"), Release(version: "1.0.1", commit: "2c30853"),
-        Release(version: "1.0.2", commit: "2be9f0f"),
+        Release(version: "0.1.0", commit: "ab52edc"), Release(version: "1.0.2", commit: "2be9f0f"),
+        Release(version: "2.0.0", commit: "c1a55d9"),
     ]
 
     var description: String { version }

@@ -122,10 +122,10 @@ struct RollingUpdateTests {
         try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst: false))
     }
 
-    /// The current version takes the first step, and only it has fingerprints. A release mistakes the mark of the result's
+    /// The current version takes the first step, and only it has fingerprints. 1.0.2 mistakes the mark of the result's
     /// path for an application's data, and so leaves the removal to the current version.
-    @Test(arguments: Release.tested.dropFirst()) func releaseReadsRecordsWithFingerprints(release: Release) async throws
-    {
+    @Test(arguments: Release.tested.filter { $0.version == "1.0.2" })
+    func releaseReadsRecordsWithFingerprints(release: Release) async throws {
         let scenario = Scenario(
             "fingerprints", Step("fail", "a", prints: "failed"), Step("fail", "b", prints: "failed"),
             Step("request", "b", prints: "rejected"), Step("remove", prints: "removed 0"),

@@ -144,14 +144,7 @@ import ZooKeeperLocks
                 eventLog.end(.shared, node, from: 0, to: 0)
             }
         case .election:
-            #if RELEASED_LIBRARY
-            // The other libraries do not wait for a second quorum write either.
-            var options = LeaderElection.Options()
-            options.waitsForConfirmedLease = false
-            #else
-            let options = LeaderElection.Options()
-            #endif
-            let election = try LeaderElection(path, client: client, options: options)
+            let election = try LeaderElection(path, client: client)
             try await election.withLeadership { lease in try await increment(client, lease) }
         case .multi:
             let lock = try MultiLock([path, try NodePath("\(path)-2")], client: client, options: options)
