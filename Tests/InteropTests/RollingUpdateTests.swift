@@ -124,8 +124,8 @@ struct RollingUpdateTests {
 
     /// The current version takes the first step, and only it has fingerprints. 1.0.2 mistakes the mark of the result's
     /// path for an application's data, and so leaves the removal to the current version.
-    @Test(arguments: Release.tested.filter { $0.version == "1.0.2" })
-    func releaseReadsRecordsWithFingerprints(release: Release) async throws {
+    @Test func releaseReadsRecordsWithFingerprints() async throws {
+        let release = try #require(Release.tested.first { $0.version == "1.0.2" })
         let scenario = Scenario(
             "fingerprints", Step("fail", "a", prints: "failed"), Step("fail", "b", prints: "failed"),
             Step("request", "b", prints: "rejected"), Step("remove", prints: "removed 0"),
