@@ -9,11 +9,17 @@ extension TestEnsemble {
         /// Its `tls` and `sasl` settings secure the connections of clients, but not those between members.
         public var member: TestServer.Configuration
         /// The number of ticks that a follower may take to connect to the leader and catch up. Must be at least 1.
-        /// Default: 20.
-        public var initLimit = 20
+        ///
+        /// The default is 20, or fewer if that would be longer than 20 s. A member that wins an election but gets no
+        /// followers also waits this long, so keep that time well below the members' `startTimeout`.
+        public var initLimit: Int {
+            get { explicitInitLimit ?? Int(max(1, .seconds(20) / max(tickTime, .seconds(1)))) }
+            set { explicitInitLimit = newValue }
+        }
         /// The number of ticks without contact after which a follower and the leader disconnect. Must be at least 1.
         /// Default: 10 (5 s with the default tick), so that a busy machine is not mistaken for a fault.
         public var syncLimit = 10
+        private var explicitInitLimit: Int?
 
         /// Creates the default configuration.
         public init() {
