@@ -60,7 +60,8 @@ public final class TestServer: Sendable {
     public var directory: String { files.directory }
     /// The length of a server tick.
     public var tickTime: Duration { configuration.tickTime }
-    /// The last 30 lines of the server's log, or an empty string if there is no log.
+    /// The last 30 lines of the server's log, or an empty string if there is no log. Of consecutive `srvr` commands,
+    /// with which the test kit polls the server, it has only the last.
     public var logTail: String { files.logTail() }
 
     /// Starts a server, runs `body` with it, and always shuts the server down afterwards.

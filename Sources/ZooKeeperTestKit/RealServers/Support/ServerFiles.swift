@@ -59,10 +59,19 @@ struct ServerFiles: Sendable {
     }
 
     /// Returns the last lines of the log, or an empty string if there is none.
+    ///
+    /// Only the last of consecutive probes is included, because a failed start logs thousands of them after its cause.
     func logTail(lines: Int = 30) -> String {
         guard let bytes = try? Data(contentsOf: URL(filePath: log), options: .alwaysMapped) else { return "" }
-        let text = String(decoding: bytes.suffix(16_384), as: UTF8.self)
-        return text.split(separator: "\n").suffix(lines).joined(separator: "\n")
+        var tail: [String] = []
+        var precedesProbe = false
+        for bytes in bytes.suffix(1 << 20).split(separator: UInt8(ascii: "\n")).reversed() where tail.count < lines {
+            let line = String(decoding: bytes, as: UTF8.self)
+            let isProbe = line.contains("Processing srvr command")
+            if !(isProbe && precedesProbe) { tail.append(line) }
+            precedesProbe = isProbe
+        }
+        return tail.reversed().joined(separator: "\n")
     }
 }
 #endif
