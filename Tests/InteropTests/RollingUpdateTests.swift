@@ -122,18 +122,30 @@ struct RollingUpdateTests {
         try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst: false))
     }
 
-    /// The current version takes the first step, and only it has fingerprints. 1.0.2 mistakes the mark of the result's
-    /// path for an application's data, and so leaves the removal to the current version.
+    /// Each version rejects another request after a failure and after a result, and lets a retry continue.
+    @Test(arguments: Release.tested.dropFirst(), [true, false])
+    func eachVersionEnforcesTheOthersFingerprint(release: Release, goesFirst: Bool) async throws {
+        let scenario = Scenario(
+            "requests", Step("fail", "a:x", prints: "failed"), Step("request", "b:y", prints: "rejected"),
+            Step("request", "c:y", prints: "rejected"), Step("request", "d:x", prints: "d"),
+            Step("request", "e:x", prints: "d"), Step("request", "f:x", prints: "d"),
+            Step("request", "g:y", prints: "rejected"))
+        try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst))
+    }
+
+    /// The current version takes the first step, and only its calls have fingerprints. 1.0.2 mistakes the mark of the
+    /// result's path for an application's data, and so leaves the removal to the current version.
     @Test func releaseReadsRecordsWithFingerprints() async throws {
         let release = try #require(Release.tested.first { $0.version == "1.0.2" })
         let scenario = Scenario(
-            "fingerprints", Step("fail", "a", prints: "failed"), Step("fail", "b", prints: "failed"),
-            Step("request", "b", prints: "rejected"), Step("remove", prints: "removed 0"),
+            "fingerprints", Step("fail", "a:a", prints: "failed"), Step("fail", "b", prints: "failed"),
+            Step("request", "b:b", prints: "rejected"), Step("remove", prints: "removed 0"),
             Step("remove", prints: "removed 1"), Step("remove", prints: "removed 0"),
-            Step("request", "b", prints: "b"), Step("request", "c", prints: "b"),
-            Step("request", "c", prints: "rejected"), Step("remove", prints: "removed 0"),
+            Step("request", "b:b", prints: "b"), Step("request", "c", prints: "b"),
+            Step("request", "c:c", prints: "rejected"), Step("remove", prints: "removed 0"),
             Step("remove", prints: "removed 1"), Step("remove", prints: "removed 0"),
-            Step("fail", "d", prints: "failed"), Step("request", "e", prints: "e"), Step("request", "f", prints: "e"))
+            Step("fail", "d:d", prints: "failed"), Step("request", "e", prints: "e"),
+            Step("request", "f:f", prints: "e"))
         try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst: false))
     }
 

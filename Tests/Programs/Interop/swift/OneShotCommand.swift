@@ -37,7 +37,7 @@ struct OneShotCommand {
         case invalidate
         /// Computes the text as the result, but invalidates it during that computation.
         case supersede
-        /// Like `once`, for a result under the path and with the text as the fingerprint. A release has no fingerprints.
+        /// Like `once`, for a result under the path and with any text after a colon as the fingerprint.
         case request
         /// Like `request`, but the body fails.
         case fail
@@ -141,13 +141,15 @@ struct OneShotCommand {
         case .request, .fail:
             var options = RunOnce.Options()
             options.label = text
-            #if !RELEASED_LIBRARY
-            options.fingerprint = text
+            let parts = text.split(separator: ":").map(String.init)
+            // The only tested release without jobs has no fingerprints either.
+            #if !WITHOUT_SCHEDULED_JOBS
+            options.fingerprint = parts.dropFirst().first
             #endif
             do {
                 let result = try await client.runOnce(path + "/key", options: options).value { _ in
                     if kind == .fail { throw CancellationError() }
-                    return Array(text.utf8)
+                    return Array((parts.first ?? "").utf8)
                 }
                 await report(String(decoding: result, as: UTF8.self))
             } catch {

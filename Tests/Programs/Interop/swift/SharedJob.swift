@@ -28,9 +28,7 @@ struct SharedJob {
         var options = ScheduledJob.Options(
             maximumAttempts: .max, retryDelay: .zero, makesUpMissedPeriod: true, clock: clock)
         options.label = "shared job"
-        #if !RELEASED_LIBRARY
         if path.hasSuffix("jitter") { options.maximumJitter = .seconds(30) }
-        #endif
         let job = try client.schedule(path, every: .seconds(60), options: options)
         try await withThrowingTaskGroup { group in
             group.addTask {
