@@ -10,17 +10,11 @@ final class Relay {
         case closed
     }
 
-    private static let retryInterval: Duration = .milliseconds(10)
-    /// How long a member's connection waits for its peer to listen, in addition to any injected delay.
-    private static let listenTimeout: Duration = .seconds(2)
-
     let number: Int
     private let core: ProxyCore
     private var client: End
     private var server = End.pending
     private var isConnecting = false
-    /// The sum of the intervals between connection attempts, which excludes the time of a freeze.
-    private var retryTime: Duration = .zero
     private var isCut = false
     /// Whether the connection is about to close, in which case incoming data is ignored.
     private var isClosing = false
@@ -87,17 +81,11 @@ final class Relay {
     /// member. Without a proxy, a member that connects just before its peer listens is refused by the kernel and
     /// retries immediately. If its connection is instead accepted and then closed, the member starts a new election,
     /// which can cost the ensemble ten seconds.
-    ///
-    /// The retries must end, because a member can elect a peer that then follows a third member and never listens. The
-    /// member would wait for `initLimit` ticks on the open connection.
     private func connectFailed() {
-        // The peer listens only after it has received the member's vote, which the same delay affects.
-        let limit = Self.listenTimeout + toServer.conditions.delay + toServer.conditions.jitter
-        guard core.carries == .bytes, case .open = client, !isCut, !toServer.hasEnded, retryTime < limit else {
+        guard core.carries == .bytes, case .open = client, !isCut, !toServer.hasEnded else {
             return handleClose(.server)
         }
-        retryTime += Self.retryInterval
-        core.eventLoop.assumeIsolated().scheduleTask(in: TimeAmount(Self.retryInterval)) {
+        core.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(10)) {
             self.isConnecting = false
             if self.isCut { self.handleClose(.server) } else { self.connectIfPossible() }
         }
