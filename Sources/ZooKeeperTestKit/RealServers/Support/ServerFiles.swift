@@ -65,8 +65,13 @@ struct ServerFiles: Sendable {
         guard let bytes = try? Data(contentsOf: URL(filePath: log), options: .alwaysMapped) else { return "" }
         var tail: [String] = []
         var precedesProbe = false
-        for bytes in bytes.suffix(1 << 20).split(separator: UInt8(ascii: "\n")).reversed() where tail.count < lines {
-            let line = String(decoding: bytes, as: UTF8.self)
+        var unread = bytes.suffix(1 << 20)
+        while tail.count < lines, !unread.isEmpty {
+            let start = unread.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? unread.startIndex
+            let lineBytes = unread[start...]
+            unread = unread.dropLast(lineBytes.count + 1)
+            guard !lineBytes.isEmpty else { continue }
+            let line = String(decoding: lineBytes, as: UTF8.self)
             let isProbe = line.contains("Processing srvr command")
             if !(isProbe && precedesProbe) { tail.append(line) }
             precedesProbe = isProbe
