@@ -10,8 +10,8 @@ extension TestEnsemble {
         public var member: TestServer.Configuration
         /// The number of ticks that a follower may take to connect to the leader and catch up. Must be at least 1.
         ///
-        /// The default is 20, or fewer if that would be longer than 20 s. A member that wins an election but gets no
-        /// followers also waits this long, so keep that time well below the members' `startTimeout`.
+        /// Default: 20 ticks, or as many as fit in 20 s if that is fewer, but at least 1. After a split election, a member
+        /// can wait this long before it votes again, so keep `initLimit` × `tickTime` well below the `startTimeout`.
         public var initLimit: Int {
             get { explicitInitLimit ?? Int(max(1, .seconds(20) / max(tickTime, .seconds(1)))) }
             set { explicitInitLimit = newValue }

@@ -2,7 +2,8 @@ import Testing
 import ZooKeeperTestKit
 
 @Suite struct EnsembleConfigurationTests {
-    /// A member that wins an election, and then loses its followers to a late member, waits for `initLimit` ticks.
+    /// If the third member joins just as the other two finish their election, one of those can lead without followers, or
+    /// follow a follower through a proxy. It then waits for `initLimit` ticks.
     @Test(arguments: [1, 500, 1_000, 2_000, 3_000, 4_000, 6_000, 7_500, 20_000, 30_000])
     func defaultInitLimitLeavesTimeForASecondElection(tickMilliseconds: Int) throws {
         var configuration = TestEnsemble.Configuration()
