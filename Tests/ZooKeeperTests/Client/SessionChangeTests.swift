@@ -51,15 +51,20 @@ import _ZooKeeperMutex
     @Test func sessionJustAcceptedByServerIsNotAbandoned() async throws {
         let (sessions, old, link) = (Counter(), Promise<Session>(), Promise<Session.ConnectionStatus>())
         let timeout = Duration.seconds(1)
+        // Idle sessions send a `sync` of the root, which must succeed.
+        let rejectedPath = try NodePath("/rejected")
+        let probeRequests = Counter()
         let client = try await ZooKeeperClient.connect(.quiet("peer:2181", sessionTimeout: timeout)) {
             let isProbe = sessions.add() == 2
             return Peer { session, request, id in
-                if case .sync = request { return TransportError(code: .connectionLost, mayBeExecuted: false) }
-                guard isProbe, let old = old.current, old.core.withLock({ $0.parked.isEmpty }) else {
+                if case .sync(rejectedPath) = request {
+                    return TransportError(code: .connectionLost, mayBeExecuted: false)
+                }
+                guard isProbe, case .exists = request, let old = old.current, probeRequests.add() == 1 else {
                     session.complete(id, .success(.done))
                     return nil
                 }
-                old.submit(.sync(.root), deadline: .firm(after: Session.testTimeout)) { _ in }
+                old.submit(.sync(rejectedPath), deadline: .firm(after: Session.testTimeout)) { _ in }
                 // The keeper compares the two sessions on the timer thread, so using the same thread keeps the order
                 // deterministic on a busy machine.
                 TimerThread.shared.schedule(at: .now) {
@@ -73,7 +78,7 @@ import _ZooKeeperMutex
         let (session, states) = (try #require(client.keeper.currentSession), client.states)
         old.resolve(session)
         session.connectionChanged(.disconnected)
-        #expect(await link.value() == .suspended)
+        #expect(await link.valueUnlessCancelled() == .suspended)
         // The client still abandons the session if no server accepts it afterwards.
         _ = await first(of: states) { $0 == .expired }
         await client.close()
