@@ -27,9 +27,14 @@ package struct ConcurrencyLimit: TestTrait, SuiteTrait, TestScoping {
         await semaphore.acquire(weight)
         defer { semaphore.release(weight) }
         if !hasOwnThread { try await waitUntilTasksRunPromptly(within: limit) }
+        // A test that ignores cancellation would block the run indefinitely, and `swift test` buffers its last output.
+        let abort = Task {
+            try await Task.sleep(for: limit + .seconds(120))
+            fatalError("\(test.name) did not finish within \(limit), and has ignored its cancellation")
+        }
+        defer { abort.cancel() }
         try await withoutActuallyEscaping(function) { function in
-            // Record the issue immediately. A test that ignores cancellation never finishes, and would otherwise block
-            // the tests queued behind it with no explanation.
+            // Record the issue immediately, because the test may never finish.
             try await within(limit, atLimit: { Issue.record("the test did not finish within \(limit) of starting") }) {
                 guard hasOwnThread else { return try await function() }
                 try await withTaskExecutorPreference(ThreadExecutor()) { try await function() }
