@@ -11,8 +11,6 @@ extension TestEnsembleTests {
         private static let configuration = {
             var configuration = TestEnsemble.Configuration()
             configuration.tickTime = .seconds(4)
-            // A stalled election is abandoned after this many ticks, which is 20 seconds here.
-            configuration.initLimit = 5
             return configuration
         }()
 
