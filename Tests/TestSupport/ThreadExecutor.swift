@@ -4,10 +4,12 @@ import _ZooKeeperMutex
 /// A task executor with a dedicated thread, for tasks that block or are CPU-bound for a long time.
 ///
 /// Swift's cooperative pool has one thread per CPU, so on a two-core machine two such tests would stall all others.
-final class ThreadExecutor: TaskExecutor {
+package final class ThreadExecutor: TaskExecutor {
     private let state = Locked((jobs: [UnownedJob](), isRunning: false))
 
-    func enqueue(_ job: consuming ExecutorJob) {
+    package init() {}
+
+    package func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
         let isIdle = state.withLock { state in
             state.jobs.append(job)

@@ -140,8 +140,15 @@ package final class RunningBody: Sendable {
         _ = await ended?.valueUnlessCancelled()
     }
 
+    /// Passes the cancellation of the body's caller on to its task. Call this from a cancellation handler.
+    package func forwardCancellation(to task: Task<Void, any Error>) {
+        InlineTask.run { self.cancelNow(task) }
+    }
+
     /// Cancels the body's task on the calling thread, which runs its cancellation handlers.
-    package func cancelNow(_ task: Task<Void, any Error>) {
+    ///
+    /// This binds a task-local value, so a cancellation handler must not call it directly; see `InlineTask`.
+    func cancelNow(_ task: Task<Void, any Error>) {
         let bodies = Self.beingCancelled.filter { $0.holder != nil } + [self]
         Self.$beingCancelled.withValue(bodies) { task.cancel() }
     }

@@ -160,7 +160,7 @@ final class InterruptedRun: Sendable {
         async throws
     {
         switch interruption {
-        case .cancellation: task.cancel()
+        case .cancellation: await task.cancelFromLockedTask()
         case .timeout: await waitForTimers(dueWithin: timeout ?? .zero)
         }
         await group.settle()
