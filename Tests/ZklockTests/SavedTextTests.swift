@@ -38,6 +38,7 @@ import ZooKeeper
         ("// Owner: us\nClient { org.apache.zookeeper.server.auth.DigestLoginModule password=\"secret\"; };", "JAAS"),
         ("// Owner: us\nme:secret", "comment"), (#"{"user": "me", "password": "secret"}"#, "JSON"),
         ("username: me\npassword: secret", "YAML"), ("ZKLOCK_AUTH=me:secret", "environment"),
+        ("me:", "no password"), ("me:''", "no password"), (#""me":"secret""#, "quote"),
     ])
     func malformedCredentialIsReportedWithoutQuotingIt(text: String, reason: String) throws {
         let error = #expect(throws: ValidationError.self) {

@@ -30,12 +30,16 @@ extension ZooKeeperClient {
     /// A credential that the servers have already accepted is not sent again. See also ``Configuration/credentials``.
     ///
     /// - Throws: ``ZooKeeperError`` with the code `authenticationFailed` if the servers do not support the scheme or
-    ///   reject the credential. This ends the session, and the client opens a new one without the credential.
+    ///   reject the credential. This ends the session, and the client opens a new one without the credential. The
+    ///   code is `invalidArgument` for a digest credential whose user or password is empty, or whose user is in quotes.
     public func authenticate(_ credential: Credential) async throws(ZooKeeperError) {
         // Skip duplicates, because the C client stores every credential and resends all of them on each reconnect.
         if state != .closed, keeper.withCredentials({ $0.accepted.contains(credential) }) { return }
         let request = Request.authenticate(credential)
         if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
+        if let login = credential.digestLogin, !keeper.withCredentials({ $0.permanent.contains(credential) }) {
+            configuration.logger.warnIfQuoted(password: login.password)
+        }
         keeper.withCredentials { $0.offer(credential) }
         defer { keeper.withCredentials { $0.withdraw(credential) } }
         try await perform(request.operation, request.path, mayRepeat: false) {

@@ -17,13 +17,10 @@ public struct Credential: Hashable, Sendable {
     /// password with the ACL of each znode that the client accesses, so a wrong password is detected only when a
     /// request fails with ``ZooKeeperError/Code/notAuthorized``. The name and password are sent in plain text unless
     /// the connection is encrypted.
+    ///
+    /// A client rejects the credential if the user or the password is empty, or if the user is in quotes.
     public static func digest(user: String, password: String) -> Credential {
         Credential(scheme: "digest", data: [UInt8]("\(user):\(password)".utf8))
-    }
-
-    /// Whether this is a digest credential without a user or a password, as from a template that was not filled in.
-    var isEmptyLogin: Bool {
-        scheme == "digest" && [0, data.count - 1].contains(data.firstIndex(of: UInt8(ascii: ":")) ?? data.count)
     }
 
     /// The user and the password, if this is a digest credential that has both.
@@ -31,10 +28,6 @@ public struct Credential: Hashable, Sendable {
         guard scheme == "digest", let colon = data.firstIndex(of: UInt8(ascii: ":")) else { return nil }
         return (String(decoding: data[..<colon], as: UTF8.self), data[(colon + 1)...])
     }
-
-    static let emptyLoginDetail: String =
-        "the user or the password of a digest credential is empty, so this client cannot make a znode private with "
-        + "ACL.creator; set both"
 
     var validationError: ZooKeeperError? {
         guard !scheme.isEmpty, !scheme.utf8.contains(0) else {
@@ -44,7 +37,17 @@ public struct Credential: Hashable, Sendable {
         guard data.count <= 64 * 1024 else {
             return ZooKeeperError(.dataTooLarge, operation: "authenticate", detail: "the credential exceeds 64 KiB")
         }
-        return nil
+        return loginProblem.map { ZooKeeperError(.invalidArgument, operation: "authenticate", detail: $0) }
+    }
+
+    /// The servers accept every digest, so a login that a template has mangled would become another identity.
+    private var loginProblem: String? {
+        guard scheme == "digest" else { return nil }
+        guard let (user, password) = digestLogin, !user.isEmpty, !password.isEmpty else {
+            return "the user or the password of a digest credential is empty, so any client could guess it: "
+                + "set both, or remove the credential"
+        }
+        return user.quotedUserProblem
     }
 }
 

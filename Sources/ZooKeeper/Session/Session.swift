@@ -81,8 +81,6 @@ package final class Session: Sendable {
     let metrics: ClientMetrics?
     /// A possible reason why the servers deny access. They do not verify a digest password until then.
     let passwordFlaw: PasswordFlaw?
-    /// See `Session+EmptyLogin.swift`.
-    let hasEmptyLogin: Atomic<Bool> = Atomic(false)
     /// Whether a missing chroot is created like any other missing parent.
     let mayCreateChroot: @Sendable () -> Bool
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is

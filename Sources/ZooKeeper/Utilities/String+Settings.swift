@@ -16,6 +16,15 @@ extension StringProtocol {
         }
         return text
     }
+
+    /// Explains why a login's user is rejected. Removing its quotes could change an identity that is in stored ACLs.
+    package var quotedUserProblem: String? {
+        let bytes = withoutBlanks.utf8
+        guard "\"'".utf8.contains(where: { $0 == bytes.first || $0 == bytes.last }) else { return nil }
+        return
+            "the user begins or ends with a quote, which would be part of its identity: remove the quotes around the "
+            + "user and the password, because launchers such as docker --env-file keep them"
+    }
 }
 
 extension Unicode.Scalar {

@@ -5,17 +5,16 @@ import ZooKeeperLocks
 
 /// The subcommands that inspect locks, run by a user without read permission.
 @Suite(.startsServers) struct ZklockPermissionTests {
-    @Test func loginWithoutAPasswordUsesItsPathButCreatesNoPrivateOne() async throws {
+    @Test(arguments: [
+        ("ZKLOCK_AUTH=me:", "no password"),
+        (#"ZOOKEEPER_SERVERS=$ZKLOCK_SERVERS ZKLOCK_SERVERS= ZOOKEEPER_USER=me ZOOKEEPER_PASSWORD="#, "is empty"),
+        (#"ZOOKEEPER_SERVERS=$ZKLOCK_SERVERS ZKLOCK_SERVERS= ZOOKEEPER_USER='"me"' ZOOKEEPER_PASSWORD=x"#, "quote"),
+    ])
+    func emptyOrQuotedLoginIsAUsageError(variables: String, cause: String) async throws {
         try await SharedServer.withClient { client in
-            try await client.create("/stored", acl: [.digest(user: "me", password: "")])
-            func run(_ arguments: String) async throws -> Zklock.RunResult {
-                try await Shell.run("sh", #"ZKLOCK_AUTH=me: "$ZKLOCK" \#(arguments)"#, Zklock(client.configuration))
-            }
-            let stored = try await run("run --private /stored -- echo held")
-            #expect(stored.status == 0 && stored.output == "held\n", "\(stored)")
-            let new = try await run("run --private /new -- echo held")
-            #expect(new.status == 125 && new.output == "" && new.error.contains("password"), "\(new)")
-            #expect(try await client.exists("/new") == nil)
+            let script = #"\#(variables) "$ZKLOCK" run /new -- echo held"#
+            let result = try await Shell.run("sh", script, Zklock(client.configuration))
+            #expect(result.status == 64 && result.output == "" && result.error.contains(cause), "\(result)")
         }
     }
 

@@ -55,6 +55,17 @@ import ZooKeeper
         #expect(typed.credentials == [.digest(user: "shop", password: "'secret' ")])
     }
 
+    @Test(arguments: [
+        ("shop", "", "password is empty"), ("", "sesame", "user is empty"), ("shop", #""""#, "password is empty"),
+        (#""shop""#, #""sesame""#, "quote"),
+    ])
+    func emptyOrQuotedLoginIsRejected(user: String, password: String, cause: String) {
+        let error = #expect(throws: ZooKeeperError.self) {
+            try read(["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_USER": user, "ZOOKEEPER_PASSWORD": password])
+        }
+        #expect(error?.detail.contains(cause) == true && error?.detail.contains("sesame") == false)
+    }
+
     @Test(arguments: [(#""a:1,b:1/shop""#, "quotes"), ("'a:1/shop'", "quotes"), ("a:1/shop # production", "comment")])
     func quoteOrCommentNeverBecomesPartOfAChroot(servers: String, cause: String) {
         let error = #expect(throws: ZooKeeperError.self) { try read(["ZOOKEEPER_SERVERS": servers]).validate() }

@@ -19,7 +19,7 @@ import Testing
         .delete(path, version: .min),
         .commit([]),
         .commit([.check(.root, version: nil), .delete(path, version: nil)]),
-        .authenticate(Credential(scheme: "digest", data: [0])),
+        .authenticate(Credential(scheme: "custom", data: [0])),
     ]
 
     // The test takes an index because test arguments are printed, and these requests contain millions of bytes.

@@ -39,9 +39,6 @@ extension Session {
                 parent, data: [], acl: isTopmostWithACL ? .sharedOpen : acl, from: isTopmostWithACL ? nil : first,
                 deadline: deadline, onCreation: onCreation, handler: retry)
         }
-        if isTopmostWithACL, addsEmptyLogin(to: acl) {
-            return submit(.exists(path, watch: nil), deadline: deadline) { finish(.emptyLogin(afterReading: $0)) }
-        }
         if path == .root {
             let request = Request.ensuringChroot(acl: acl, mayCreate: mayCreateChroot())
             return submit(request, deadline: deadline) { finish($0.failure) }

@@ -5,10 +5,8 @@ import _ZooKeeperMutex
 extension Session {
     private static let maximumUsableACLs = 64
 
-    /// Returns whether this session is known to have the `create` permission on a znode with this ACL, and may
-    /// create any path with it.
+    /// Returns whether this session is known to have the `create` permission on a znode with this ACL.
     package func isKnownUsable(_ acl: [ACL]) -> Bool {
-        if addsEmptyLogin(to: acl) { return false }
         let includesThisSession = acl.contains { entry in
             entry.permissions.contains(.create) && (entry.scheme == "world" || entry.scheme == "auth")
         }
