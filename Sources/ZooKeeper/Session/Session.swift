@@ -81,6 +81,7 @@ package final class Session: Sendable {
     let metrics: ClientMetrics?
     /// A possible reason why the servers deny access. They do not verify a digest password until then.
     let passwordFlaw: PasswordFlaw?
+    let creatorSize: Locked<CreatorSize>
     /// Whether a missing chroot is created like any other missing parent.
     let mayCreateChroot: @Sendable () -> Bool
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
@@ -113,6 +114,7 @@ package final class Session: Sendable {
         chroot: NodePath = .root,
         timeout: Duration,
         credentials: [Credential] = [],
+        creatorSize: CreatorSize = CreatorSize(),
         hasPredecessor: Bool = false,
         lease: LeaseSettings = LeaseSettings(),
         leaseDemand: LeaseDemand = LeaseDemand(),
@@ -130,6 +132,7 @@ package final class Session: Sendable {
         self.logger = logger
         self.metrics = metrics
         passwordFlaw = credentials.compactMap { $0.digestLogin.flatMap { PasswordFlaw($0.password) } }.first
+        self.creatorSize = Locked(creatorSize)
         self.mayCreateChroot = mayCreateChroot
         self.createChrootParents = createChrootParents
         self.leaseDemand = leaseDemand

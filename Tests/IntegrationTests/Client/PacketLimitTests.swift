@@ -37,6 +37,33 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The server logs a transaction with the client's identities in place of each `ACL.creator`.
+    @Test func serverRestartsAfterTheLargestPrivateTransaction() async throws {
+        try await TestServer.withLongSessions { server, configuration in
+            var login = configuration
+            login.credentials = (0..<3).map {
+                .digest(user: String(repeating: "\($0)", count: 1000), password: "secret")
+            }
+            try await ZooKeeperClient.with(login) { client in
+                for count in stride(from: 1000, to: 0, by: -10) {
+                    var transaction = Transaction()
+                    let data = [UInt8](repeating: 1, count: 990_000 / count - 90)
+                    for number in 0..<count { try transaction.create("/\(number)", data: data, acl: [.creator]) }
+                    do throws(ZooKeeperError) {
+                        try await client.commit(transaction)
+                        break
+                    } catch {
+                        try #require(error.code == .dataTooLarge, "\(error)")
+                    }
+                }
+            }
+            await server.stop()
+            try await server.restart()
+            let stat = try await ZooKeeperClient.with(login) { try await $0.exists("/299") }
+            #expect(stat != nil)
+        }
+    }
+
     // MARK: Restoring watches
 
     // The C client restores all watches in a single packet. If that packet exceeded the server's limit, the client

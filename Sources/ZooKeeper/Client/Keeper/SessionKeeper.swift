@@ -168,7 +168,9 @@ final class SessionKeeper: Sendable {
             let session = try factory.open(to: targets) { transport throws(ZooKeeperError) in
                 try Session(
                     over: transport, chroot: servers.chroot, timeout: configuration.sessionTimeout,
-                    credentials: status.lifecycle.withLock { $0.credentialsForNewSession }, hasPredecessor: attempt > 0,
+                    credentials: status.lifecycle.withLock { $0.credentialsForNewSession },
+                    creatorSize: CreatorSize(tls: configuration.tls, sasl: configuration.sasl),
+                    hasPredecessor: attempt > 0,
                     lease: configuration.leaseSettings, leaseDemand: leaseDemand, silence: silenceClock,
                     ephemeralLimit: configuration.maximumEphemeralBytes,
                     logger: status.logger, metrics: metrics,

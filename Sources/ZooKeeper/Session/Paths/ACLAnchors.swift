@@ -61,8 +61,6 @@ struct ACLAnchors: Sendable {
 }
 
 extension Session {
-    func recordLogin(_ credential: Credential) { anchors.withLock { $0.recordLogin() } }
-
     /// Returns whether a path with this ACL can be created without first calling ``anchor(_:for:deadline:completion:)``.
     package func isAnchored(_ acl: [ACL]) -> Bool { anchors.withLock { $0.isSettled($0.key(for: acl)) } }
 
