@@ -63,5 +63,13 @@ static inline const char *_Nullable czk_bind(void *_Nonnull library, struct czk_
     return NULL;
 }
 
+// Before 3.10.1, the header declares a pointer to the callback, although the C client calls that pointer itself
+// (ZOOKEEPER-5126). A `void *` converts to the type in either header.
+static inline int czk_remove_all_watches(
+    struct czk_client client, zhandle_t *handle, const char *path, ZooWatcherType type, int local,
+    void_completion_t completion, const void *context) {
+    return client.zoo_aremove_all_watches(handle, path, type, local, (void *)completion, context);
+}
+
 #endif
 #endif

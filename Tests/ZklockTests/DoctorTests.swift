@@ -61,9 +61,9 @@ import Testing
         #expect(DoctorCommand.adviceOnPaths(count: 10_000)?.contains("StripedLock") == true)
     }
 
-    @Test func newerReleaseLinesCountAsUntested() {
-        #expect(ServerResponse.isTested([3, 5, 3]) && ServerResponse.isTested([3, 9, 12]))
-        #expect(!ServerResponse.isTested([3, 10, 0]) && !ServerResponse.isTested([4, 0]))
+    @Test func newerReleaseLinesCountAsUnsupported() {
+        #expect(ServerResponse.isSupported([3, 5, 3]) && ServerResponse.isSupported([3, 10, 1]))
+        #expect(!ServerResponse.isSupported([3, 11, 0]) && !ServerResponse.isSupported([4, 0]))
     }
 
     @Test func recommendedTimeoutScalesWithWriteLatency() {

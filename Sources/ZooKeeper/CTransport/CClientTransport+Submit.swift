@@ -146,11 +146,10 @@ extension CClientTransport {
         case .sync:
             return c.zoo_async(pointer, path, Callbacks.synced, context)
         case .removeWatches(_, let type):
-            // The header declares a pointer to the callback, but the C client calls that pointer itself.
-            let callback = unsafeBitCast(Callbacks.done, to: UnsafeMutablePointer<void_completion_t?>.self)
             let isLocal: Int32 = 0
-            return c.zoo_aremove_all_watches(
-                pointer, path, type == .children ? ZWATCHTYPE_CHILD : ZWATCHTYPE_DATA, isLocal, callback, context)
+            return czk_remove_all_watches(
+                c, pointer, path, type == .children ? ZWATCHTYPE_CHILD : ZWATCHTYPE_DATA, isLocal, Callbacks.done,
+                context)
         case .authenticate(let credential):
             let status = credential.data.withCBytes { bytes, count in
                 c.zoo_add_auth(pointer, credential.scheme, bytes, count, Callbacks.done, context)

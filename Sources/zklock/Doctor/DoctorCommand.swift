@@ -174,10 +174,10 @@ struct DoctorCommand: AsyncParsableCommand {
                 findings.warning(
                     "\(server.name) may lose a transaction when a follower catches up",
                     "update it to the latest 3.9 release; see \"Server versions\" in the manual")
-            } else if let version = response.version, !ServerResponse.isTested(version) {
+            } else if let version = response.version, !ServerResponse.isSupported(version) {
                 findings.warning(
-                    "\(server.name) is newer than the versions that zklock was tested with",
-                    "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
+                    "\(server.name) is newer than the versions that zklock supports",
+                    "the newest of those is \(ServerResponse.newestSupportedLine): check for a newer zklock")
             }
             if let version = response.version { versions.append((server.name, version)) }
             let settings = try? await ServerResponse(server.sendCommand("conf").text)

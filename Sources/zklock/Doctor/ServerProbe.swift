@@ -147,7 +147,7 @@ struct ServerResponse {
 
     /// The versions that have all known security fixes.
     ///
-    /// These versions still have the snapshot replay bug, so `zklock doctor` warns about them too. Debian 12 and 13
+    /// These versions still have the snapshot replay bug and ZOOKEEPER-4689, so `zklock doctor` warns about them too. Debian 12 and 13
     /// package 3.8.0 and 3.9.3, so use Apache's release in production. The library's minimum is 3.5.3 because it needs
     /// container znodes.
     ///
@@ -159,11 +159,14 @@ struct ServerResponse {
     /// ClickHouse Keeper implements ZooKeeper's protocol, but has not been tested with this library, and the lease
     /// guarantees do not apply to it. A member that shuts down closes its sessions immediately (ClickHouse#41215), and
     /// a client loses its locks whenever it reconnects.
-    static let recommendedVersions: String = "3.9.7 or later (or 3.8.8)"
+    static let recommendedVersions: String = "3.10.0, 3.9.7 or 3.8.8, or a later release of those lines"
 
     /// The versions that the tests run on.
     static let testedVersions = "3.8.0 and 3.9.5"
 
-    /// Whether the version belongs to a release line that was tested, or to an older one.
-    static func isTested(_ version: [Int]) -> Bool { version.lexicographicallyPrecedes([3, 10]) }
+    /// The newest release line that the recipes have run on.
+    static let newestSupportedLine: String = "3.10"
+
+    /// Whether the version belongs to that line, or to an older one.
+    static func isSupported(_ version: [Int]) -> Bool { version.lexicographicallyPrecedes([3, 11]) }
 }

@@ -9,7 +9,7 @@ import _ZooKeeperMutex
 /// whole tree. Delete this file when those servers are no longer supported.
 ///
 /// The bug has been seen with Debian's 3.8.0 and with 3.9.5. According to the servers' source code, it also affects
-/// 3.8.4, 3.9.2 and later. It applies to the open ACL too. `ACL.creator` is a different ACL for each login, so each
+/// 3.8.4, 3.9.2, 3.10.0 and later. It applies to the open ACL too. `ACL.creator` is a different ACL for each login, so each
 /// login has its own anchor.
 ///
 /// An ACL whose paths only 1.0.2 and earlier create remains exposed. A running session does not notice that its anchor

@@ -8,8 +8,8 @@ extension Session {
 
     /// Creates a container with a ``PathMark``, and directly behind it a child that is deleted again at once.
     ///
-    /// The servers never delete a container that has had no child, and a call can end at any time. One transaction
-    /// would be safer, but the C client cannot create a container in it. The child uses the sequence number 0.
+    /// Servers before 3.10 never delete a container that has had no child, and a call can end at any time. One
+    /// transaction would be safer, but the C client cannot create a container in it. The child uses the sequence number 0.
     ///
     /// - Parameters:
     ///   - data: Data that begins with the mark, or none.

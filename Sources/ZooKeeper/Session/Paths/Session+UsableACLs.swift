@@ -1,7 +1,7 @@
 import _ZooKeeperMutex
 
 /// Keeps a session from creating a path under which it cannot create znodes. Such a path would keep its mistaken ACL, and
-/// the servers do not delete a container that has never had a child.
+/// a container that has had no child stays for five minutes, or indefinitely on servers before 3.10.
 extension Session {
     private static let maximumUsableACLs = 64
 

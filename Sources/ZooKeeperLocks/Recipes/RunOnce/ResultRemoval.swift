@@ -129,7 +129,7 @@ struct ResultRemoval: Sendable {
         return count
     }
 
-    /// Makes the servers delete a container that has never had a child, by giving it one within a single transaction.
+    /// Makes servers before 3.10 delete a container that has had no child, by giving it one within a single transaction.
     /// Clients cannot distinguish such a path from an application's empty znode, which the servers keep.
     private func leaveToServersIfUnused(_ path: NodePath, createdBy cutoff: Int64) async throws(ZooKeeperError) {
         guard let stat = try await blankStat(of: path), stat.cversion == 0, stat.ctime <= cutoff else { return }

@@ -96,7 +96,7 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The servers never delete a container that has had no child.
+    /// Servers before 3.10 never delete a container that has had no child.
     @Test(arguments: PathRecipe.allCases, [InterceptedEnsemble.Interceptor.Verdict.pause, .lose, .loseResponse])
     func callThatIsCancelledAtAnyStepLeavesOnlyContainersThatHaveHadAChild(
         recipe: PathRecipe, fault: InterceptedEnsemble.Interceptor.Verdict

@@ -98,7 +98,7 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The servers never delete a container that has had no child.
+    /// Servers before 3.10 never delete a container that has had no child.
     @Test func pathsOfACallThatNeverJoinedTheQueueAreRemoved() async throws {
         try await InterceptedEnsemble().with { client, _ in
             for path in ["abandoned/lock", "has-child/lock", "has-child/notes", "empty"] {
