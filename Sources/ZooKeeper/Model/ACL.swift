@@ -95,7 +95,8 @@ public struct ACL: Hashable, Sendable {
         }
         switch scheme {
         case "digest" where id.hasPrefix(":") || id.hasSuffix(":"):
-            return "the user or the password of a digest entry is empty: set both, or remove the entry"
+            return "the user or the password of a digest entry is empty: "
+                + "pass both to ACL.digest(user:password:), or remove the entry"
         case "digest" where !Digest.isID(id):
             return "a digest ID must contain a user name and a hash, not a plain-text password: "
                 + "use ACL.digest(user:password:), or ACL.creator for the client's own user"
