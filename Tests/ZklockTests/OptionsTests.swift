@@ -17,15 +17,15 @@ import ZooKeeper
         #expect(command.options.command == ["ls", "-l", "--"])
     }
 
-    @Test(arguments: [(["--session-timeout", "5s"], 20), ([], 20), (["--session-timeout", "21s"], 21)])
-    func sessionTimeoutIsRaisedToFourTicks(options: [String], seconds: Int) throws {
+    @Test(arguments: [(["--session-timeout", "5s"], 5), ([], 15)])
+    func tickDoesNotChangeTheSessionTimeout(options: [String], seconds: Int) throws {
         let arguments = ["run", "--quiet", "--tick-time", "5s"] + options + ["/x", "--", "ls"]
         let command = try #require(Zklock.parseAsRoot(arguments) as? RunCommand)
         let plan = try command.options.plan(command.connection)
         try plan.configuration.validate()
         #expect(plan.configuration.tickTime == .seconds(5) && plan.configuration.sessionTimeout == .seconds(seconds))
-        #expect(plan.warning(granted: .seconds(19))?.contains("maxSessionTimeout to at least 20000") == true)
-        #expect(plan.warning(granted: .seconds(20)) == nil)
+        #expect(plan.warning(granted: .seconds(9))?.contains("less than two ticks") == true)
+        #expect(plan.warning(granted: .seconds(10)) == nil)
     }
 
     @Test func runWarnsOnlyAboutAGreatlyLoweredTimeout() throws {

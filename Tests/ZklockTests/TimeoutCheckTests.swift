@@ -25,11 +25,16 @@ import Testing
         #expect(server(tick: 3, 4...40).tick == .seconds(3))
     }
 
-    @Test func timeoutBelowFourTicksIsAnError() {
-        let stock = verdict(10, server(6...60))
-        #expect(stock.hasPrefix("BAD") && stock.contains("--session-timeout 12s"))
-        #expect(verdict(12, server(6...60)).hasPrefix("ok   session timeout 12.0 s; 12.0 s would be enough"))
-        #expect(verdict(12, server(tick: 2), server(tick: 5), server()).hasPrefix("BAD"))
+    @Test func onlyATimeoutBelowTwoTicksIsAnError() {
+        let short = verdict(10, server(tick: 6, 1...60))
+        #expect(short.hasPrefix("BAD") && short.contains("--session-timeout 12s"))
+        #expect(verdict(12, server(12...120)).hasPrefix("ok   session timeout 12.0 s; 12.0 s would be enough"))
+        #expect(verdict(12, server(tick: 2), server(tick: 7), server()).hasPrefix("BAD"))
+    }
+
+    @Test func timeoutOfTwoTicksGetsAdviceIfAnElectionOutlastsIt() {
+        let text = verdict(6, server(6...60))
+        #expect(text.hasPrefix("hmm") && text.contains("leader election") && text.contains("--session-timeout 10s"))
     }
 
     @Test func configuredTickBelowThatOfAnyServerIsAnError() {
@@ -44,30 +49,28 @@ import Testing
         #expect(verdict(server(tick: 0.5), server()).hasPrefix("hmm") && verdict().hasPrefix("hmm"))
     }
 
-    @Test func recommendationIsNeverBelowFourTicks() {
-        #expect(verdict(12, server(tick: 3.1)).contains("--session-timeout 13s"))
-        #expect(verdict(60, server(tick: 10)).contains("40.0 s would be enough"))
+    @Test func recommendationIsNeverBelowTwoTicks() {
+        #expect(verdict(12, server(tick: 6.2)).contains("--session-timeout 13s"))
+        #expect(verdict(60, server(tick: 10)).contains("20.0 s would be enough"))
         #expect(verdict(12, server(tick: 2), worstWrite: .milliseconds(500)).contains("--session-timeout 25s"))
-        #expect(verdict(8, server(tick: 3, 6...8)).contains("maxSessionTimeout to at least 12000,"))
-        #expect(verdict(400, server(tick: 200)).contains("lower tickTime"))
+        #expect(verdict(8, server(tick: 6, 6...8)).contains("maxSessionTimeout to at least 12000,"))
+        #expect(verdict(400, server(tick: 400)).contains("lower tickTime"))
     }
 
-    @Test func tickAboveAQuarterOfTheLongestTimeoutCanOnlyBeLowered() {
-        let check = TimeoutCheck(servers: [server(tick: 151, 302...302)])
+    @Test func tickAboveHalfOfTheLongestTimeoutCanOnlyBeLowered() {
+        let check = TimeoutCheck(servers: [server(tick: 302, 302...302)])
         let all = check.findings + [check.finding(configuredTick: .seconds(1))]
-        #expect(all.count == 3)
-        for text in all.map(\.text) {
+        let failures = all.map(\.text).filter { $0.hasPrefix("BAD") }
+        #expect(failures.count == 2)
+        for text in failures {
             #expect(text.contains("lower tickTime on all members, because clients can request"), "\(text)")
             #expect(!text.contains("604") && !text.contains("--tick-time"), "\(text)")
         }
-        #expect(findings(server(tick: 150)).contains("use at least 600s"))
     }
 
-    @Test func unknownTickIsNeitherApprovedNorGivenARecommendation() {
-        for text in [verdict(30, server(4...60)), verdict(5, server(4...60)), verdict(30, server(tick: 2), server())] {
-            #expect(text.hasPrefix("hmm") && text.contains("tick is unknown") && !text.contains("--session-timeout"))
-        }
-        #expect(verdict(30).hasPrefix("hmm"))
+    @Test func unknownTickGetsOneHint() {
+        #expect(findings(server(4...60)).hasPrefix("hmm  the tick of zk1:2181 is unknown"))
+        #expect(verdict(30, server(4...60)).hasPrefix("ok") && verdict(5, server(4...60)).contains("leader election"))
     }
 
     @Test func timeoutRaisedBeyondTenMinutesGetsAHint() {
@@ -84,9 +87,9 @@ import Testing
 
     @Test func unsuitableServerSettingsAreReported() {
         #expect(findings(server(tick: 3)) == "ok   the servers' tick is 3.0 s\n")
-        #expect(findings(server(tick: 4)).contains("at least 16s"))
+        #expect(findings(server(tick: 10)).hasPrefix("ok"))
         #expect(findings(server(tick: 2), server(tick: 1)).contains("same tickTime"))
-        #expect(findings(server(tick: 3, 6...8)).hasPrefix("BAD  zk1:2181 has a maximum session timeout of 8.0 s"))
+        #expect(findings(server(tick: 6, 6...8)).hasPrefix("BAD  zk1:2181 has a maximum session timeout of 8.0 s"))
         #expect(findings(server(7200...7200)).hasPrefix("BAD  zk1:2181 has a minimum session timeout of 2 h"))
     }
 }

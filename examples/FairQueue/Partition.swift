@@ -19,7 +19,7 @@ struct Partition: Sendable {
     private let acquired = Promise<Event?>()
     private let ended = Promise<Event?>()
 
-    /// The allowed session timeouts. The minimum is four ticks, below which a lease guarantees nothing. The maximum
+    /// The allowed session timeouts. With less than the minimum, a busy machine can cost a holder its lease. The maximum
     /// expires well before a follower and its leader drop their connection.
     static let sessionTimeouts = Duration.seconds(2) ... .seconds(5)
 

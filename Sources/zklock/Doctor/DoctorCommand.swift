@@ -14,10 +14,10 @@ struct DoctorCommand: AsyncParsableCommand {
             test lock under the path. The exit status is 125 if any check fails; warnings do not affect it. zklock is \
             tested with ZooKeeper \(ServerResponse.testedVersions).
 
-            A session timeout of less than four server ticks is an error, because two clients can then hold a lock at \
-            the same time. The tick is read with the four-letter command conf. If a server does not allow that \
-            command, the tick is inferred from the minimum and maximum session timeouts that it grants, or reported as \
-            unknown. A --tick-time below the servers' tick is an error too.
+            A --tick-time below the servers' tick is an error, because two clients can then hold a lock at the same \
+            time. So is a session timeout of less than two ticks, which servers do not grant by default. The tick is \
+            read with the four-letter command conf. If a server does not allow that command, the tick is inferred \
+            from the minimum and maximum session timeouts that it grants, or reported as unknown.
 
             It also estimates whether a holder would keep its lock if its server stalled or the leader went silent, \
             from the servers' syncLimit and the time that it takes to open a session. If client settings are enough, it \
@@ -51,12 +51,6 @@ struct DoctorCommand: AsyncParsableCommand {
         checkVerifier(configuration.tls, &findings)
         let check = await checkMembers(tls: configuration.tls, &findings)
         if let tick = configuration.tickTime { findings.add(check.finding(configuredTick: tick)) }
-        let specifiedTimeout = try connection.sessionTimeout ?? connection.serviceSettings().sessionTimeout
-        if let specifiedTimeout, specifiedTimeout < configuration.sessionTimeout {
-            findings.failure(
-                "configured session timeout \(specifiedTimeout.brief): less than 4 configured ticks, so applications reject it",
-                "use at least \(TimeoutCheck.argument(configuration.sessionTimeout)), which zklock requests instead")
-        }
         do {
             let client = try await ZooKeeperClient.connect(configuration)
             findings.ok("connected to \(client.connectedServer ?? "?")")

@@ -151,7 +151,7 @@ struct FailoverCheck {
                 ? "these client settings are enough" : "\(TimeoutCheck.advice(toUseTick: tick)) (\(stall))"
         }
         let limit = servers.compactMap(\.timeouts?.upperBound).reduce(ConnectionOptions.sessionTimeouts.upperBound, min)
-        guard let shortest = informed.shortestTimeout(afterSyncTimeout: wait).map({ max($0, tick * 4) }),
+        guard let shortest = informed.shortestTimeout(afterSyncTimeout: wait).map({ max($0, tick * 2) }),
             shortest <= limit
         else { return nil }
         // Keep the proportion of the profile for network disks, which leaves time for a slow election.

@@ -111,10 +111,6 @@ struct CommandOptions: ParsableArguments {
             sessionTimeout: min(sessionTimeout, ConnectionOptions.sessionTimeouts.upperBound),
             isVerbose: verbose, isQuiet: quiet)
         let timeout = configuration.sessionTimeout
-        if let specified = connection.sessionTimeout, specified < timeout, !quiet {
-            Zklock.printMessage(
-                "warning: --session-timeout \(specified.brief) is less than 4 ticks, so zklock uses \(timeout.brief)")
-        }
         // Require this much lease time at the grant. With less, the command would be stopped as soon as it started.
         configuration.minimumLeaseForHolder =
             min(killAfter, RunPlan.maximumKillAfter(of: timeout)) + RunPlan.margin(of: timeout) * 2

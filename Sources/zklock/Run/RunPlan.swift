@@ -61,31 +61,13 @@ struct RunPlan: Sendable {
     /// Returns the error message for a command that cannot be run.
     func launchErrorMessage(_ fault: LaunchFailure) -> String { "cannot run \(program): \(fault.reason)" }
 
-    /// Returns a warning if the session timeout may be shorter than four ticks, or is far below the requested one.
+    /// Returns a warning if the session timeout is shorter than two ticks, or is far below the requested one.
     func warning(granted: Duration) -> String? {
         // A small reduction is common, and cron would send an email for each run.
         let isFarBelow = granted * 2 < configuration.sessionTimeout
-        let risk = tickWarning(granted: granted)
+        let risk = configuration.warning(forNegotiatedTimeout: granted)
         guard isFarBelow || risk != nil, let note = configuration.note(onLoweredTimeout: granted) else { return risk }
         return note + (risk.map { "; \($0)" } ?? "")
-    }
-
-    private func tickWarning(granted: Duration) -> String? {
-        if let tick = configuration.tickTime {
-            guard granted < tick * 4 else { return nil }
-            return "the session timeout of \(granted.brief) is less than 4 ticks of \(tick.brief), so two clients can "
-                + "hold \(path) at the same time: raise the servers' maxSessionTimeout to at least "
-                + "\(TimeoutCheck.setting(tick * 4)), and check it with zklock doctor"
-        }
-        let requested = configuration.sessionTimeout
-        // Timeouts are negotiated in whole milliseconds.
-        guard granted >= requested + .milliseconds(1) else { return nil }
-        let remedy =
-            ConnectionOptions.sessionTimeouts.contains(granted * 2)
-            ? "use --session-timeout \(TimeoutCheck.argument(granted * 2))" : "lower the servers' tickTime"
-        return "the servers raised the session timeout from \(requested.brief) to \(granted.brief), their "
-            + "minimum, which by default is 2 ticks. With less than 4 ticks, two clients can hold \(path) at the same time: \(remedy), "
-            + "or check the tick with zklock doctor"
     }
 
     /// Returns an error if `--private` was passed, but the ACL of a lock's path grants access to all clients.

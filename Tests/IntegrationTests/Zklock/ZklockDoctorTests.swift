@@ -36,20 +36,20 @@ import ZooKeeperTestKit
     @Test func tickIsUnknownWithoutConfIfALimitIsConfigured() async throws {
         let ended = try await doctorWithoutConf(SharedServer.server.value, "/doctor-without-conf")
         #expect(ended.status == 0 && ended.output.contains("is unknown; it grants 1.0 s to 30.0 s"), "\(ended.output)")
-        #expect(ended.output.contains("hmm  session timeout 15.0 s: cannot be checked"), "\(ended.output)")
+        #expect(ended.output.contains("ok   session timeout 15.0 s"), "\(ended.output)")
     }
 
-    @Test func stockServerNeedsTwelveSeconds() async throws {
+    @Test func twoTicksOfAStockServerAreAccepted() async throws {
         var configuration = TestServer.Configuration()
         configuration.tickTime = .seconds(3)
         try await TestServer.with(configuration) { server in
             let zklock = try Zklock(.quiet(server.connectString))
-            let reported = try await zklock.run(["doctor", "--session-timeout", "10s"])
-            let inferred = try await doctorWithoutConf(server, "--session-timeout 10s")
+            let reported = try await zklock.run(["doctor", "--session-timeout", "6s"])
+            let inferred = try await doctorWithoutConf(server, "--session-timeout 6s")
             #expect(inferred.output.contains("tick is 3.0 s, assuming"), "\(inferred.output) \(inferred.error)")
             for ended in [reported, inferred] {
-                #expect(ended.status == 125, "\(ended.output)")
-                #expect(ended.output.contains("BAD  session timeout 10.0 s: less than 4 ticks"), "\(ended.output)")
+                #expect(ended.status == 0, "\(ended.output)")
+                #expect(ended.output.contains("hmm  session timeout 6.0 s: too short for"), "\(ended.output)")
             }
             // The sessions that probe the limits are closed.
             #expect(try await server.fourLetterWord("mntr").contains("zk_global_sessions\t0\n"))
@@ -58,11 +58,8 @@ import ZooKeeperTestKit
 
             for subcommand in ["run", "elect"] {
                 let raised = try await zklock.run([subcommand, "--session-timeout", "5s", "/x", "--", "true"])
-                #expect(raised.error.contains("raised the session timeout from 5.0 s to 6.0 s"), "\(raised.error)")
-                #expect(raised.error.contains("--session-timeout 12s"), "\(raised.error)")
+                #expect(!raised.error.contains("ticks"), "\(raised.error)")
             }
-            let quiet = try await zklock.run(["run", "-q", "--session-timeout", "5s", "/x", "--", "true"])
-            #expect(quiet.error == "")
         }
     }
 

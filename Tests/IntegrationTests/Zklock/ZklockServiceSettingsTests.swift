@@ -47,13 +47,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func timeoutBelowFourTicksIsRaisedWithAWarningAndFailsTheDoctor() async throws {
+    @Test(arguments: [10, 9]) func runWarnsOnlyBelowTwoTicks(seconds: Int) async throws {
         try await SharedServer.withRoot { configuration in
-            let (zklock, options) = (try Zklock(configuration), ["--tick-time", "5s", "--session-timeout", "19s"])
-            let run = try await zklock.run(["run"] + options + ["/x", "--", "true"])
-            #expect(run.status == 0 && run.error.contains("less than 4 ticks, so zklock uses 20"), "\(run)")
-            let doctor = try await zklock.run(["doctor"] + options)
-            #expect(doctor.status == 125 && doctor.output.contains("BAD  configured session timeout"), "\(doctor)")
+            let options = ["--tick-time", "5s", "--session-timeout", "\(seconds)s"]
+            let run = try await Zklock(configuration).run(["run"] + options + ["/x", "--", "true"])
+            #expect(run.status == 0 && run.error.contains("less than two ticks") == (seconds < 10), "\(run)")
         }
     }
 

@@ -42,8 +42,8 @@ import Testing
         #expect(error?.detail == "the clock drift must be between 0 and 0.05, but is \(drift)", "\(error as Any)")
     }
 
-    @Test(arguments: [3_000, 3_001]) func sessionTimeoutBelowFourTicksIsRejected(tick: Int) {
-        let configuration = ZooKeeperClient.Configuration(servers: "zk1:2181", tickTime: .milliseconds(tick))
-        #expect(((try? configuration.validate()) != nil) == (tick == 3_000))
+    /// The servers raise a timeout of less than two ticks.
+    @Test(arguments: [4, 6, 7]) func sessionTimeoutOfFewTicksIsAccepted(tick: Int) throws {
+        try ZooKeeperClient.Configuration(servers: "zk1:2181", tickTime: .seconds(tick)).validate()
     }
 }

@@ -17,8 +17,7 @@ public struct ExampleEnvironment: Codable, Sendable {
     /// Child processes receive this value as an argument, so it must not contain a password.
     public var clientVariables: [String: String]?
 
-    /// The session timeout for servers whose tick is unknown. A session timeout must be at least four ticks, and a
-    /// server without a `tickTime` setting has ticks of 3 s.
+    /// The session timeout for the servers of a deployment, which lets a holder survive their elections.
     public static let defaultSessionTimeout = Duration.seconds(12)
 
     /// Runs `body` with running servers and a database path, and then removes any temporary server and files.

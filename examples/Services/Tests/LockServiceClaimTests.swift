@@ -137,9 +137,9 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func defaultSessionTimeoutsAreFourTicksOfAStockServer() async throws {
+    @Test func defaultSessionTimeoutsOutlastAnElection() async throws {
         let environment = try await ExampleEnvironment.with(servers: "localhost:2181") { $0 }
-        #expect(environment.sessionTimeout >= .seconds(3) * 4)
-        #expect(Settings(servers: environment.servers, host: "", port: 0).sessionTimeout >= .seconds(3) * 4)
+        #expect(environment.sessionTimeout >= .seconds(12))
+        #expect(Settings(servers: environment.servers, host: "", port: 0).sessionTimeout >= .seconds(12))
     }
 }
