@@ -12,12 +12,9 @@ final class BindingProbe: TaskExecutor {
     /// Returns whether `lookup` finds one binding in a task and its child tasks, and another in an unstructured task.
     static func verify(_ lookup: @escaping Lookup) -> Bool {
         let probe = BindingProbe()
-        // The first use can be in a cancellation handler.
-        InlineTask.run {
-            $value.withValue(1) {
-                // A detached task would not inherit the value, and the bodies of locks inherit theirs in the same way.
-                _ = Task(executorPreference: probe) { await probe.compareBindings(lookup) }
-            }
+        $value.withValue(1) {
+            // A detached task would not inherit the value, and the bodies of locks inherit theirs in the same way.
+            _ = Task(executorPreference: probe) { await probe.compareBindings(lookup) }
         }
         while let job = probe.jobs.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) {
             job.runSynchronously(on: probe.asUnownedTaskExecutor())

@@ -10,7 +10,8 @@ internal import _ZooKeeperCRuntime
 package struct TaskLocalBinding: Equatable, Sendable {
     let address: UInt
 
-    /// Whether the runtime stores task-local values as described above. It is checked on first use.
+    /// Whether the runtime stores task-local values as described above. It is checked on first use, which binds a
+    /// task-local value and so must not be in a cancellation handler.
     package static let identifiesTaskTree = BindingProbe.verify { $0.binding }
 }
 

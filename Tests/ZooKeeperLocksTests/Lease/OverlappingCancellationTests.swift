@@ -141,6 +141,35 @@ import ZooKeeperTestKit
         }
     }
 
+    private actor Worker {
+        private var wasNotified = false
+
+        func runAndCancel(on client: ZooKeeperClient) async throws -> Bool {
+            let hasBegun = Promise<Void>()
+            let call = Task {
+                try await client.lock("/lock").withLock { _ in
+                    await withTaskCancellationHandler {
+                        hasBegun.resolve(())
+                        _ = await Promise<Void>().valueUnlessCancelled()
+                    } onCancel: {
+                        assumeIsolated { $0.wasNotified = true }
+                    }
+                }
+            }
+            await hasBegun.value()
+            call.cancel()
+            try await call.value
+            return wasNotified
+        }
+    }
+
+    @Test func handlerOfABodyRunsOnTheActorThatCancelsIt() async throws {
+        try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration) { client in
+            let wasNotified = try await Worker().runAndCancel(on: client)
+            #expect(wasNotified)
+        }
+    }
+
     @Test func bodyIsCancelledBeforeCancelReturns() async throws {
         try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration) { client in
             let hasBegun = Promise<Void>()

@@ -89,7 +89,7 @@ package final class BodyCancellations: Sendable {
         var reading = (at: Uptime.now, cpuTime: cpuTime())
         while let job = takeNext() {
             switch job {
-            case .cancel(let task, let body): body?.cancelNow(task) ?? task.cancel()
+            case .cancel(let task, let body): body?.stop(task) ?? task.cancel()
             case .notify(let notify): notify()
             }
             // Each reading is a system call, so quick jobs share one. Each thread's total lags by up to 1 ms.

@@ -26,6 +26,16 @@ package final class RunningBody: Sendable {
         var outer: [Enclosing]
     }
 
+    /// A body to which a cancellation handler is passing its caller's cancellation.
+    private struct Forwarding {
+        var body: RunningBody
+        var outer: UnsafeMutablePointer<Forwarding>?
+
+        static var innermost: UnsafeMutablePointer<Forwarding>? {
+            RunningBody.forwarding.pointer?.assumingMemoryBound(to: Forwarding.self)
+        }
+    }
+
     private struct State {
         /// `nil` once the body has ended, so that a task that outlives the body does not retain the lease or the client.
         var holder: (any AnyObject & Sendable)?
@@ -41,8 +51,10 @@ package final class RunningBody: Sendable {
     }
 
     @TaskLocal private static var ancestry: Ancestry?
-    /// The bodies whose cancellation handlers are running on this thread, or have started this task.
-    @TaskLocal private static var beingCancelled: [RunningBody] = []
+    /// The body that the client is stopping, in its cancellation handlers and in the tasks that they start.
+    @TaskLocal private static var beingStopped: RunningBody?
+    /// Points to the innermost ``Forwarding`` that is in progress on this thread.
+    private static let forwarding: ThreadSlot = ThreadSlot()
 
     /// Whether the body was started from another body after its client's shutdown had begun.
     package let beganDuringShutdown: Bool
@@ -82,7 +94,11 @@ package final class RunningBody: Sendable {
 
     /// In a cancellation handler, the bodies that have caused the cancellation or are forwarding their own.
     package static var cancellers: [Enclosing] {
-        enclosing + beingCancelled.map { Enclosing(body: $0, awaitsCurrentTask: false, taskDistance: 1) }
+        var bodies = beingStopped.map { [$0] } ?? []
+        if let innermost = Forwarding.innermost {
+            bodies += sequence(first: innermost, next: \.pointee.outer).map(\.pointee.body)
+        }
+        return enclosing + bodies.map { Enclosing(body: $0, awaitsCurrentTask: false, taskDistance: 1) }
     }
 
     /// The resource that the body holds, or `nil` once the body has ended.
@@ -141,16 +157,22 @@ package final class RunningBody: Sendable {
     }
 
     /// Passes the cancellation of the body's caller on to its task. Call this from a cancellation handler.
+    ///
+    /// A handler must not bind a task-local value. That takes the runtime's status lock of the task which has called
+    /// `cancel()`, and another thread can hold that lock while it waits for this one.
     package func forwardCancellation(to task: Task<Void, any Error>) {
-        InlineTask.run { self.cancelNow(task) }
+        let outer = Forwarding.innermost
+        var current = Forwarding(body: self, outer: outer)
+        withUnsafeMutablePointer(to: &current) { current in
+            Self.forwarding.pointer = UnsafeMutableRawPointer(current)
+            task.cancel()
+            Self.forwarding.pointer = UnsafeMutableRawPointer(outer)
+        }
     }
 
-    /// Cancels the body's task on the calling thread, which runs its cancellation handlers.
-    ///
-    /// This binds a task-local value, so a cancellation handler must not call it directly; see `InlineTask`.
-    func cancelNow(_ task: Task<Void, any Error>) {
-        let bodies = Self.beingCancelled.filter { $0.holder != nil } + [self]
-        Self.$beingCancelled.withValue(bodies) { task.cancel() }
+    /// Cancels the body's task on the calling thread, which must be running neither a task nor a cancellation handler.
+    func stop(_ task: Task<Void, any Error>) {
+        Self.$beingStopped.withValue(self) { task.cancel() }
     }
 
     /// Cancels the body's task, or arranges for ``start(_:)`` to cancel it. Never blocks.
