@@ -4,13 +4,13 @@ import _ZooKeeperMutex
 ///
 /// The leader logs a request with those entries. A server that cannot read that record cannot restart.
 struct CreatorSize: Sendable {
-    /// The most that the leader may add to a request. With their default settings, the servers can read a record of
-    /// 2,097,150 bytes, of which the request itself takes up to ``Request/maximumDataLength``.
-    static let limit: Int = 1_080_000
+    /// The limit on a request together with those entries. With their default settings, the servers can read a record of
+    /// 2,097,150 bytes.
+    static let recordLimit: Int = 2_090_000
 
-    /// The bound for an ID that only the servers know. It covers a subject whose usual attributes all have their maximum
-    /// lengths from RFC 5280, and a principal with a host and a realm of the maximum length in DNS.
-    private static let unknownIDLength: Int = 512
+    /// The bound for an ID that only the servers know. It covers a subject whose usual attributes, including an email
+    /// address, all have their maximum lengths from RFC 5280, and is twice the longest principal with names from DNS.
+    private static let unknownIDLength: Int = 1024
     /// The Base64 form of SHA-512, the longest hash that the servers can be configured to use.
     private static let longestHashLength: Int = 88
 
@@ -54,21 +54,25 @@ extension Session {
         anchors.withLock { $0.recordLogin() }
     }
 
-    /// Returns the failure of a request that the leader would expand beyond ``CreatorSize/limit``.
+    /// Returns the failure of a request that the leader would expand beyond ``CreatorSize/recordLimit``.
     func expansionFailure(of request: Request) -> RequestFailure? {
         let count = request.creatorEntryCount
         guard count > 0 else { return nil }
         let bytes = creatorSize.withLock { $0.bytes }
-        guard count * bytes > CreatorSize.limit else { return nil }
+        let total = Int(request.bufferedSize) + request.operationCount * prefixLength + count * bytes
+        guard total > CreatorSize.recordLimit else { return nil }
         return RequestFailure(
             .dataTooLarge,
-            detail: "the request has \(count) entries of ACL.creator, but at most \(CreatorSize.limit / bytes) fit, "
-                + "because the servers replace each with up to \(bytes) bytes of this client's identities: "
+            detail:
+                "the servers replace each of the request's \(count) entries of ACL.creator with up to \(bytes) bytes of "
+                + "this client's identities, and cannot read a record of \(total) bytes: "
                 + "write fewer znodes in one request, or specify an identity, as with ACL.digest or ACL.x509")
     }
 }
 
 extension Request {
+    fileprivate var operationCount: Int { if case .commit(let operations) = self { operations.count } else { 1 } }
+
     fileprivate var creatorEntryCount: Int {
         switch self {
         case .create(_, _, _, let acl), .setACL(_, let acl, _): return acl.creatorEntryCount
