@@ -1,3 +1,4 @@
+import Logging
 import _ZooKeeperMutex
 
 extension ZooKeeperClient {
@@ -37,8 +38,8 @@ extension ZooKeeperClient {
         if state != .closed, keeper.withCredentials({ $0.accepted.contains(credential) }) { return }
         let request = Request.authenticate(credential)
         if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
-        if let login = credential.digestLogin, !keeper.withCredentials({ $0.permanent.contains(credential) }) {
-            configuration.logger.warnIfQuoted(password: login.password)
+        if let flaw = credential.passwordFlaw, !keeper.withCredentials({ $0.permanent.contains(credential) }) {
+            configuration.logger.report(.warning, "\(flaw.warning)")
         }
         keeper.withCredentials { $0.offer(credential) }
         defer { keeper.withCredentials { $0.withdraw(credential) } }

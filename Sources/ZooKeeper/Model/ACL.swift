@@ -62,12 +62,8 @@ public struct ACL: Hashable, Sendable {
     /// The password itself is not sent. The ``id`` consists of the user name and the Base64-encoded SHA-1 hash of the
     /// name and password. Servers expect this format unless they are configured to use another hash algorithm
     /// (`zookeeper.DigestAuthenticationProvider.digestAlg`).
-    ///
-    /// If the user or the password is empty, a request with this entry fails with ``ZooKeeperError/Code/invalidACL``.
     public static func digest(_ permissions: Permissions = .all, user: String, password: String) -> ACL {
-        // Any client could guess an empty password, so its entry gets no hash, which makes it invalid.
-        let id = password.isEmpty ? "\(user):" : Digest.id(Credential.digest(user: user, password: password).data)
-        return ACL(permissions, scheme: "digest", id: id)
+        ACL(permissions, scheme: "digest", id: Digest.id(Credential.digest(user: user, password: password).data))
     }
 
     /// Grants `permissions` to clients that present a TLS certificate with this subject.
@@ -94,9 +90,6 @@ public struct ACL: Hashable, Sendable {
             return "the scheme and the ID must not contain a NUL character"
         }
         switch scheme {
-        case "digest" where id.hasPrefix(":") || id.hasSuffix(":"):
-            return "the user or the password of a digest entry is empty: "
-                + "pass both to ACL.digest(user:password:), or remove the entry"
         case "digest" where !Digest.isID(id):
             return "a digest ID must contain a user name and a hash, not a plain-text password: "
                 + "use ACL.digest(user:password:), or ACL.creator for the client's own user"

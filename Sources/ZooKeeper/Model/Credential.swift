@@ -29,6 +29,8 @@ public struct Credential: Hashable, Sendable {
         return (String(decoding: data[..<colon], as: UTF8.self), data[(colon + 1)...])
     }
 
+    var passwordFlaw: PasswordFlaw? { digestLogin.flatMap { PasswordFlaw($0.password) } }
+
     var validationError: ZooKeeperError? {
         guard !scheme.isEmpty, !scheme.utf8.contains(0) else {
             return ZooKeeperError(
@@ -43,7 +45,10 @@ public struct Credential: Hashable, Sendable {
     /// The servers accept every digest, so a login that a template has mangled would become another identity.
     private var loginProblem: String? {
         guard scheme == "digest" else { return nil }
-        guard let (user, password) = digestLogin, !user.isEmpty, !password.isEmpty else {
+        guard let (user, bytes) = digestLogin else {
+            return "a digest credential must have the form user:password: use Credential.digest(user:password:)"
+        }
+        guard !user.unquoted.isEmpty, !String(decoding: bytes, as: UTF8.self).unquoted.isEmpty else {
             return "the user or the password of a digest credential is empty, so any client could guess it: "
                 + "set both, or remove the credential"
         }

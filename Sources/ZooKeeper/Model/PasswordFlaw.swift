@@ -1,5 +1,3 @@
-import Logging
-
 /// Characters that a file or a template often adds to a password. They may be intended, so they are never removed.
 enum PasswordFlaw: String, Sendable, CustomStringConvertible {
     case newline = "ends with a newline"
@@ -20,19 +18,10 @@ enum PasswordFlaw: String, Sendable, CustomStringConvertible {
     }
 
     var description: String { "this client's password \(rawValue), which may be a mistake" }
-}
 
-extension Logger {
-    /// Warns if a password is in quotes, without showing it. Some launchers remove the quotes from an environment file, so
-    /// instances with the same file can have different passwords.
-    func warnIfQuoted(password: some Collection<UInt8>) {
-        let text = String(decoding: password, as: UTF8.self)
-        guard text.unquoted != text.withoutBlanks else { return }
-        report(
-            .warning,
-            """
-            this client's password is enclosed in quotes, which count as part of it; if they come from an environment \
-            file, check that all clients of its private znodes use the same password
-            """)
+    /// Launchers differ in what they remove from an environment file, so instances with the same file can have different
+    /// passwords.
+    var warning: String {
+        "\(self); it is used unchanged, so check that all clients of its private znodes use the same one"
     }
 }

@@ -131,7 +131,7 @@ package final class Session: Sendable {
         self.transport = transport
         self.logger = logger
         self.metrics = metrics
-        passwordFlaw = credentials.compactMap { $0.digestLogin.flatMap { PasswordFlaw($0.password) } }.first
+        passwordFlaw = credentials.compactMap(\.passwordFlaw).first
         self.creatorSize = Locked(creatorSize)
         self.mayCreateChroot = mayCreateChroot
         self.createChrootParents = createChrootParents

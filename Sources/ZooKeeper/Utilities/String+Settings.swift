@@ -19,10 +19,9 @@ extension StringProtocol {
 
     /// Explains why a login's user is rejected. Removing its quotes could change an identity that is in stored ACLs.
     package var quotedUserProblem: String? {
-        let bytes = withoutBlanks.utf8
-        guard "\"'".utf8.contains(where: { $0 == bytes.first || $0 == bytes.last }) else { return nil }
-        return
-            "the user begins or ends with a quote, which would be part of its identity: remove the quotes around the "
+        // A value such as `"shop:secret"` leaves only its opening quote in the user.
+        guard let first = withoutBlanks.utf8.first, "\"'".utf8.contains(first) else { return nil }
+        return "the user begins with a quote, which would be part of its identity: remove the quotes around the "
             + "user and the password, because launchers such as docker --env-file keep them"
     }
 }

@@ -18,6 +18,17 @@ import ZooKeeperLocks
         }
     }
 
+    @Test func passwordInQuotesGetsAWarning() async throws {
+        try await SharedServer.withClient { client in
+            let variables =
+                #"ZOOKEEPER_SERVERS=$ZKLOCK_SERVERS ZKLOCK_SERVERS= ZOOKEEPER_USER=me ZOOKEEPER_PASSWORD='"sesame"'"#
+            let result = try await Shell.run(
+                "sh", #"\#(variables) "$ZKLOCK" run /x -- true"#, Zklock(client.configuration))
+            #expect(
+                result.status == 0 && result.error.contains("quotes") && !result.error.contains("sesame"), "\(result)")
+        }
+    }
+
     @Test func unreadableLockIsNeverReportedAsFree() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)

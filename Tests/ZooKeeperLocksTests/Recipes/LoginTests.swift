@@ -11,7 +11,8 @@ import ZooKeeperTestKit
     @Test(arguments: [
         ("", "", "is empty"), ("shop", "", "is empty"), ("", "secret", "is empty"),
         (#""shop""#, #""secret""#, "quote"), ("'shop'", "secret", "quote"), ("\"shop\"\r", "secret", "quote"),
-        (#""shop"#, #"secret""#, "quote"),
+        (#""shop"#, #"secret""#, "quote"), ("shop", "\r", "is empty"), (" ", "secret", "is empty"),
+        ("shop", #""""#, "is empty"),
     ])
     func mangledLoginIsRejected(user: String, password: String, cause: String) async throws {
         let credential = Credential.digest(user: user, password: password)
@@ -35,15 +36,7 @@ import ZooKeeperTestKit
         #expect(error?.detail.contains("quote") == true)
     }
 
-    @Test func aclWithAnEmptyPasswordIsRejected() async throws {
-        try await ensemble.with(MemoryEnsemble.testConfiguration) { client in
-            let acl: [ACL] = [.readable, .digest(user: "ops", password: "")]
-            let error = await #expect(throws: ZooKeeperError.self) { try await client.create("/a", acl: acl) }
-            #expect(error?.code == .invalidACL && error?.detail.contains("is empty") == true, "\(error as Any)")
-        }
-    }
-
-    @Test(arguments: [("shop", "a:"), ("o'brien", "it's"), ("shop", " "), ("shop", "'secret'")])
+    @Test(arguments: [("shop", "a:"), ("o'brien", "it's"), ("james'", "secret "), ("shop", "'secret'")])
     func unusualLoginKeepsItsIdentity(user: String, password: String) async throws {
         var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: user, password: password)]
@@ -53,8 +46,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [#""hunter2""#, "'hunter2'", "'hunter2'\r", "hunter2", "hunter2'"], [false, true])
-    func passwordInQuotesIsLoggedOnceAndNotShown(password: String, isAddedLater: Bool) async throws {
+    @Test(arguments: [#""hunter2""#, "'hunter2'", "'hunter2'\r", " hunter2", "hunter2", "hunter2'"], [false, true])
+    func passwordInQuotesOrSpacesIsLoggedOnceAndNotShown(password: String, isAddedLater: Bool) async throws {
         let credential = Credential.digest(user: "shop", password: password)
         let lines = Recorder<String>()
         var configuration = MemoryEnsemble.testConfiguration.logging(to: lines)
@@ -65,7 +58,7 @@ import ZooKeeperTestKit
             try await client.authenticate(credential)
         }
         await flushLog()
-        let warnings = lines.all.count { $0.hasPrefix("warning") && $0.contains("quotes") }
+        let warnings = lines.all.count { $0.hasPrefix("warning") && $0.contains("password") }
         #expect(warnings == (password.hasPrefix("h") ? 0 : 1), "\(lines.all)")
         #expect(!lines.all.contains { $0.contains("hunter2") })
     }
