@@ -12,7 +12,7 @@ extension ZooKeeperClient {
         return (acl, stat)
     }
 
-    /// Replaces the ACL of a znode.
+    /// Replaces the ACL of a znode. If a lock has created the znode, this method [adopts](<doc:Znodes#Znodes-that-locks-have-created>) it.
     ///
     /// - Parameters:
     ///   - acl: The new ACL, which replaces all existing entries.
@@ -23,6 +23,13 @@ extension ZooKeeperClient {
     public func setACL(
         _ acl: [ACL], of path: NodePath, version: Int32? = nil
     ) async throws(ZooKeeperError) {
+        // Adopting a znode after the write needs permissions that the new ACL may not grant this client.
+        let keepsAccess = acl.contains { $0.includesEveryCaller && $0.permissions.isSuperset(of: [.create, .delete]) }
+        guard !keepsAccess else {
+            _ = try await overwrite(.setACL(path, acl: acl, version: version))
+            return
+        }
+        if case .recipe = try await origin(of: path) { _ = try await keep(path) }
         _ = try await perform(.setACL(path, acl: acl, version: version))
     }
 

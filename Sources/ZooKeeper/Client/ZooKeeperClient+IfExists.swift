@@ -31,7 +31,7 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Deletes a znode if it exists. The znode must have no children.
+    /// Deletes a znode if it exists. Like ``delete(_:version:)``, it fails if the znode has children.
     ///
     /// If the connection is lost before the response arrives, this method checks whether the znode still exists, and
     /// returns normally if it does not. If the znode exists, another client may have recreated it in the meantime, so
@@ -54,7 +54,7 @@ extension ZooKeeperClient {
     /// Creates a znode if it does not exist, along with any missing parents. An existing znode is left unchanged.
     ///
     /// Missing parents are created with an open ACL. They are persistent if `mode` is `.persistent`, and containers
-    /// otherwise. With `.persistent`, the method also [keeps](<doc:Znodes#Znodes-that-locks-have-created>) a container that a lock has created.
+    /// otherwise. A znode that a lock has created counts as missing, and is [adopted](<doc:Znodes#Znodes-that-locks-have-created>).
     ///
     /// ```swift
     /// if try await client.createIfMissing(NodePath("/reports/2026-12")) { print("created the znode") }
@@ -85,8 +85,10 @@ extension ZooKeeperClient {
         }
         while true {
             do throws(ZooKeeperError) {
-                return try await createUnlessExists(path, data: data, mode: mode, acl: acl, mayRepeat: false)
+                _ = try await createOrAdopt(path, data: data, mode: mode, acl: acl, expectsZnode: true)
+                return true
             } catch {
+                if error.code == .nodeExists { return false }
                 guard error.code == .noNode, let parent = path.parent else { throw error }
                 try await ensureExists(parent, mode: mode == .persistent ? .persistent : .container)
             }

@@ -10,9 +10,8 @@ extension ZooKeeperClient {
     /// let client = try await ZooKeeperClient.connect(configuration)
     /// ```
     ///
-    /// The chroot is created as a persistent znode. However, if a client without a chroot has already created it as the
-    /// parent of a lock, it is a container. The servers delete a container some time after its last child is deleted,
-    /// and the next ``connect(_:)`` then fails with ``ZooKeeperError/Code/chrootMissing``.
+    /// The chroot is created as a persistent znode. If a lock has already created it as a parent, this method
+    /// [adopts](<doc:Znodes#Znodes-that-locks-have-created>) it, so that the servers do not delete it.
     ///
     /// - Parameters:
     ///   - configuration: The configuration that specifies the chroot.

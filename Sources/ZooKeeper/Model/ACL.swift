@@ -83,6 +83,9 @@ public struct ACL: Hashable, Sendable {
         ACL(permissions, scheme: "sasl", id: user)
     }
 
+    /// Whether the entry applies to whichever client sets it.
+    var includesEveryCaller: Bool { scheme == ACL.open.scheme || scheme == ACL.creator.scheme }
+
     /// The reason why the entry can never match a client, or `nil` if the servers may accept it. The message omits the
     /// ID, which may contain a password.
     var validationError: String? {
@@ -102,6 +105,9 @@ public struct ACL: Hashable, Sendable {
 }
 
 extension [ACL] {
+    /// The permissions that all clients have.
+    package var publicPermissions: ACL.Permissions { filter { $0.scheme == ACL.open.scheme }.grantedPermissions }
+
     /// The union of the permissions of all entries, regardless of which identities they apply to.
     var grantedPermissions: ACL.Permissions { reduce(into: []) { $0.formUnion($1.permissions) } }
 }

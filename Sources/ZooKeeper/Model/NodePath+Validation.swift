@@ -2,7 +2,7 @@ extension NodePath {
     /// Returns the reason why `string` is not a valid path, or `nil` if it is one.
     ///
     /// This applies the rules of the server's `PathUtils.validatePath` and two additional safeguards: the reserved
-    /// `/zookeeper` tree is rejected, and the length is limited. NUL characters must also be rejected here, because the
+    /// `/zookeeper` tree is rejected, apart from anchors, and the length is limited. NUL characters must also be rejected here, because the
     /// C client silently truncates a string at the first one.
     static func validationError(in string: String) -> String? {
         guard !string.isEmpty else { return "the path is empty" }
@@ -27,9 +27,19 @@ extension NodePath {
         }
         // Compares bytes, since Swift would merge a slash and a combining character after it into one `Character`.
         if string.utf8.elementsEqual("/zookeeper".utf8) || string.utf8.starts(with: "/zookeeper/".utf8) {
+            if isAnchor(string) { return nil }
             return "'/zookeeper' is reserved for the server: '\(string)'"
         }
         return nil
+    }
+
+    /// The prefix of the name of an ACL's anchor, which a number follows. No key has such a name.
+    package static let anchorPrefix: String = "%acl-"
+
+    /// Returns whether the path is that of an anchor which the client creates in `/zookeeper`.
+    private static func isAnchor(_ string: String) -> Bool {
+        let prefix = "/zookeeper/\(anchorPrefix)".utf8
+        return string.utf8.starts(with: prefix) && UInt(string.dropFirst(prefix.count)) != nil
     }
 
     /// Describes the first character that ZooKeeper does not allow in a path, or returns `nil` if there is none.

@@ -37,6 +37,8 @@ public struct Transaction: Hashable, Sendable {
     /// Creates an empty transaction.
     public init() {}
 
+    package init(_ operations: [Operation]) { self.operations = operations }
+
     /// Whether the transaction has no operations.
     public var isEmpty: Bool { operations.isEmpty }
     /// The number of operations.

@@ -7,6 +7,6 @@ extension ZooKeeperClient {
         else {
             return
         }
-        try? await delete(path, version: stat.version)
+        try? await direct.delete(path, version: stat.version)
     }
 }

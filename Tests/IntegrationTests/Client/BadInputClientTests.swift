@@ -201,7 +201,7 @@ import ZooKeeperTestKit
                 try await client.authenticate(
                     Credential(scheme: "digest", data: [UInt8](repeating: 1, count: 70_000)))
             }
-            try await client.authenticate(Credential(scheme: "digest", data: [0, 0, 1]))
+            try await client.authenticate(Credential(scheme: "digest", data: [1, 0] + ":".utf8 + [0, 1]))
             _ = try await client.children(.root)
         }
     }

@@ -20,6 +20,7 @@ struct Footprint: Sendable {
     static var all: [Footprint] { recipes + changes + commands }
 
     private static let path = FootprintTests.path
+    private static let keeper = "/_keep-lock-2147483647"
     private static let jobRecords = ["/schedule", "/schedule-control", "/schedule-history"]
 
     private static let recipes: [Footprint] = [
@@ -40,7 +41,7 @@ struct Footprint: Sendable {
             let semaphore = try client.semaphore(path, permits: 1, options: .init(acl: acl))
             try await semaphore.withPermits(timeout: timeout) { _ in try await body() }
         },
-        recipe("reduced semaphore", records: ["/reserve"]) { client, acl, timeout, body in
+        recipe("reduced semaphore", records: ["/reserve", keeper]) { client, acl, timeout, body in
             if try await client.exists(path) == nil { try await client.changePermits(of: path, to: 2, acl: acl) }
             let new = try client.semaphore(path, permits: 1, replacing: 2, options: .init(acl: acl))
             try await new.withPermits(timeout: timeout) { _ in try await body() }
@@ -102,10 +103,10 @@ struct Footprint: Sendable {
     ]
 
     private static let changes: [Footprint] = [
-        change("changePermits", records: [""]) {
+        change("changePermits", records: [keeper]) {
             try await $0.changePermits(of: path, to: .random(in: 1...9), acl: $1)
         },
-        change("changeStripes", records: [""]) {
+        change("changeStripes", records: [keeper]) {
             try await $0.changeStripes(of: path, to: .random(in: 1...9), acl: $1)
         },
         change("invalidate", records: ["/result"]) { client, acl in
@@ -156,10 +157,11 @@ struct Footprint: Sendable {
             try await use.inspect()
             try await use.check("result remove --force --older-than 0s \(path)")
         },
-        command(["change --permits 2 \(path)"], records: [""]),
-        command(["change --stripes 2 \(path)"], records: [""]),
+        command(["change --permits 2 \(path)"], records: [keeper]),
+        command(["change --stripes 2 \(path)"], records: [keeper]),
         command(
-            ["change --permits 3 \(path)/a", "change --recursive --permits 2 \(path)"], records: ["/a", "/%permits"]),
+            ["change --permits 3 \(path)/a", "change --recursive --permits 2 \(path)"],
+            records: ["/a", "/a" + keeper, "/%permits"]),
         command(["doctor \(path)"]),
         command(["bench --duration 100ms --sessions 2 \(path)"]),
         Footprint(name: "zklock create-root", outcomes: [.success], records: [""]) {

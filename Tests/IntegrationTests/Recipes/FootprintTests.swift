@@ -92,11 +92,8 @@ import ZooKeeperTestKit
             let recordsOfFailure = [.error, .loss].contains(outcome) ? footprint.recordsOfFailure : nil
             let records = (recordsOfFailure ?? footprint.records).map { Self.path + $0 }
             let abandonedKeys = outcome == .loss ? footprint.keys.map { Self.path + $0 } : []
-            // A change keeps a path that an earlier one has given the same number.
-            let repeatsChange = sessions.count > 1 && footprint.name.contains("change")
-            let keeper = repeatsChange ? "\(Self.path)/\(KeeperChild.name)" : nil
             let remaining = try await tree(reader).keys.filter { before[$0] == nil && !abandonedKeys.contains($0) }
-                .filter { !Self.isAnchor($0) && $0 != keeper }
+                .filter { !Self.isAnchor($0) }
                 // A reservation has a random name.
                 .map { $0.hasSuffix("-permits-1-0000000000") ? Self.path + "/reserve" : $0 }
             let expected = Set(records.isEmpty ? [] : [Self.ancestor, Self.path] + records)

@@ -23,6 +23,7 @@ struct InterceptedEnsemble {
         private struct State {
             var rule: @Sendable (Request) -> Verdict = { _ in .forward }
             var held: [(request: Request, forward: @Sendable () -> Void)]?
+            var resumptionCount = 0
         }
 
         private let state = Locked(State())
@@ -36,6 +37,7 @@ struct InterceptedEnsemble {
         func resume(_ rule: @escaping @Sendable (Request) -> Verdict = { _ in .forward }) {
             state.withLock { state in
                 state.rule = rule
+                state.resumptionCount += 1
                 for entry in state.held.take() ?? [] { entry.forward() }
             }
         }
@@ -52,13 +54,21 @@ struct InterceptedEnsemble {
         }
 
         fileprivate func submit(_ request: Request, _ id: RequestID, to transport: MemoryTransport) -> TransportError? {
-            switch state.withLock({ $0.rule })(request) {
+            let (rule, resumptionCount) = state.withLock { ($0.rule, $0.resumptionCount) }
+            switch rule(request) {
             case .reject(let code): return TransportError(code: code, mayBeExecuted: false)
             case .lose: return TransportError(code: .connectionLost, mayBeExecuted: true)
             case .loseResponse:
                 _ = transport.submit(request, .unassigned)
                 return TransportError(code: .connectionLost, mayBeExecuted: true)
-            case .pause: state.withLock { $0.held = $0.held ?? [] }
+            case .pause:
+                // If the test has resumed meanwhile, nothing would end this pause.
+                let isPaused = state.withLock { state in
+                    guard state.resumptionCount == resumptionCount else { return false }
+                    state.held = state.held ?? []
+                    return true
+                }
+                guard isPaused else { return submit(request, id, to: transport) }
             case .forward: break
             }
             let forward: @Sendable () -> Void = { _ = transport.submit(request, id) }

@@ -40,10 +40,11 @@ extension Session {
         }
     }
 
-    /// Sends a request like ``perform(_:deadline:isUnrepeatable:)``, and counts its ephemeral znodes towards the limit
+    /// Sends a request like ``perform(_:deadline:isUnrepeatable:sendAhead:)``, and counts its ephemeral znodes towards the limit
     /// on the total size of the session's ephemeral paths. If they do not fit, first waits for an *audit*, which checks
     /// whether other clients have deleted some of the counted znodes.
-    func performCounted(_ request: Request, deadline: RequestDeadline, isUnrepeatable: Bool) async
+    func performCounted(_ request: Request, deadline: RequestDeadline, isUnrepeatable: Bool, sendAhead: () -> Void = {})
+        async
         -> RequestResult
     {
         var attempt = beginChange(request, ticket: nil)
@@ -57,7 +58,8 @@ extension Session {
         }
         switch attempt {
         case .success(let complete):
-            let result = await perform(request, deadline: deadline, isUnrepeatable: isUnrepeatable)
+            let result = await perform(
+                request, deadline: deadline, isUnrepeatable: isUnrepeatable, sendAhead: sendAhead)
             complete(result)
             return result
         case .failure(let failure): return .failure(failure)

@@ -96,9 +96,8 @@ extension Session {
         completion: @escaping @Sendable (RequestFailure?) -> Void
     ) {
         for index in operations.indices {
-            guard case .create(let path, _, .persistent, let acl) = operations[index], !isAnchored(acl) else {
-                continue
-            }
+            guard case .create(let path, _, .persistent, let acl) = operations[index] else { continue }
+            if acl == KeeperChild.acl || isAnchored(acl) { continue }
             return anchor(acl, for: path, deadline: deadline) { [self] failure in
                 guard failure == nil else { return completion(failure) }
                 anchor(creationsIn: operations[(index + 1)...], deadline: deadline, completion: completion)

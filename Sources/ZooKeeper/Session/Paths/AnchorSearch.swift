@@ -30,8 +30,6 @@ package struct AnchorSearch: Sendable {
         case creating(stored: [ACL])
     }
 
-    /// The prefix of an anchor's name, which a number follows. No key has such a name.
-    package static let prefix: String = "%acl-"
     /// The most anchors in one folder, so that changing logins cannot add ever more.
     static let nameCount: UInt64 = 1024
     /// How many consecutive names an ACL can use, beginning with one that depends on its hash.
@@ -65,7 +63,7 @@ package struct AnchorSearch: Sendable {
     var requests: [Request] {
         switch phase {
         case .probing:
-            let probe = folder.appending(unchecked: "\(Self.prefix)probe-\(probeNumber)")
+            let probe = folder.appending(unchecked: "\(NodePath.anchorPrefix)probe-\(probeNumber)")
             return [.create(probe, data: [], mode: .ephemeral, acl: acl), .getACL(probe), .delete(probe, version: nil)]
         case .readingChroot: return [.getACL(.root)]
         case .reading(let stored): return [.getACL(anchor(for: stored))]
@@ -128,7 +126,7 @@ package struct AnchorSearch: Sendable {
     private func anchor(for stored: [ACL]) -> NodePath {
         let text = stored.map { "\($0.permissions.rawValue):\($0.scheme):\($0.id)" }.joined(separator: ",")
         let number = (FNV1a.hash(text.utf8) &+ collisions) % Self.nameCount
-        return folder.appending(unchecked: Self.prefix + String(number))
+        return folder.appending(unchecked: NodePath.anchorPrefix + String(number))
     }
 }
 

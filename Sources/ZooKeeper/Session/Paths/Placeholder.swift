@@ -12,6 +12,16 @@ package enum Placeholder {
     }
 }
 
+extension Session {
+    /// Protects a znode that the next request creates. A container needs this, because no transaction can create one.
+    ///
+    /// Use it only for a recipe's own znodes. The replayed delete would unlink the znodes that an application has below
+    /// a new container. If the znode exists or a permission is missing, the request fails without any effect.
+    package func sendPlaceholder(at path: NodePath, deadline: RequestDeadline, owner: (any RequestOwner)? = nil) {
+        submit(.commit(Placeholder.operations(at: path)), deadline: deadline, owner: owner) { _ in }
+    }
+}
+
 extension Transaction {
     /// Adds the operations of a ``Placeholder``.
     package mutating func addPlaceholder(at path: NodePath) {

@@ -3,7 +3,7 @@ import _ZooKeeperMutex
 /// Creates the containers of recipes so that they do not accumulate on the servers.
 extension Session {
     /// The name of a child that exists only within a transaction.
-    static let transientChildName: String = "_t_"
+    package static let transientChildName: String = "_t_"
     private static let maximumAttempts: Int = 3
 
     /// Creates a container with a ``PathMark``, and directly behind it a child that is deleted again at once.

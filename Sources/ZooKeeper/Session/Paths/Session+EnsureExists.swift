@@ -50,6 +50,7 @@ extension Session {
                     finish($0.failure)
                 }
             }
+            if !isTopmostWithACL { sendPlaceholder(at: path, deadline: deadline) }
             createContainer(path, data: data, acl: acl, deadline: deadline) { result in
                 if case .success(let container) = result { onCreation(container) }
                 finish(result.failure)

@@ -7,16 +7,14 @@ extension Session {
 
     /// Returns whether this session is known to have the `create` permission on a znode with this ACL.
     package func isKnownUsable(_ acl: [ACL]) -> Bool {
-        let includesThisSession = acl.contains { entry in
-            entry.permissions.contains(.create) && (entry.scheme == "world" || entry.scheme == "auth")
-        }
+        let includesThisSession = acl.contains { $0.includesEveryCaller && $0.permissions.contains(.create) }
         return includesThisSession || core.withLock { $0.usableACLs.contains(acl) }
     }
 
     /// Checks that the ACL of a new path would give this session the `create` permission.
     ///
     /// - Parameter handler: Receives the reason not to create the path. If that is the ACL, it has `wasNeverSent` set.
-    func checkUsable(
+    package func checkUsable(
         _ acl: [ACL], at path: NodePath, deadline: RequestDeadline,
         handler: @escaping @Sendable (RequestFailure?) -> Void
     ) {

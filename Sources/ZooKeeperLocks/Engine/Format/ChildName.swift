@@ -17,7 +17,7 @@ package enum ChildName {
 
     /// Returns whether the child is an anchor, which contains nothing and may be unreadable.
     package static func isAnchor(_ name: String) -> Bool {
-        name.hasPrefix(AnchorSearch.prefix) && Int(name.dropFirst(AnchorSearch.prefix.count)) != nil
+        name.hasPrefix(NodePath.anchorPrefix) && Int(name.dropFirst(NodePath.anchorPrefix.count)) != nil
     }
 
     /// Returns whether the child is a ``Witness``, which contains nothing and may be unreadable.

@@ -56,7 +56,7 @@ enum ParentData: Hashable, Sendable {
             permits: Self.value(of: Self.permits, in: data).flatMap { Int($0) })
     }
 
-    private static let head = Array("head ".utf8)
+    private static let head = PathMark.holderKey
     private static let permits = Array("permits ".utf8)
 
     /// Returns the rest of the first line that begins with `key`. This works on raw bytes for speed, because every

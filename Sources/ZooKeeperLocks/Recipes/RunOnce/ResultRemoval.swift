@@ -137,7 +137,7 @@ struct ResultRemoval: Sendable {
         transaction.create(path.appending(unchecked: RunOnce.lockName))
         transaction.delete(path.appending(unchecked: RunOnce.lockName))
         // After a failure, the next removal tries again.
-        _ = try? await client.commit(transaction)
+        _ = try? await client.direct.commit(transaction)
     }
 
     /// Returns the lock's path if it has never had a contender, in which case the servers do not delete it.
@@ -202,7 +202,7 @@ struct ResultRemoval: Sendable {
             let operations = deletions.flatMap(\.operations)
             for (path, version) in operations { transaction.delete(path, version: version) }
             do throws(ZooKeeperError) {
-                _ = try await client.commit(fence.guard(transaction))
+                _ = try await client.direct.commit(fence.guard(transaction))
                 return deletions.count(where: \.hasResult)
             } catch {
                 // A repeated transaction could delete a recreated result, so leave these to the next call.

@@ -44,7 +44,7 @@ extension RunOnce {
         let record = makeRecord(.started, run: RandomUUID.next())
         let write = transaction(storing: record, replacing: snapshot, lease, usesPlaceholder: usesPlaceholder)
         do {
-            guard let stat = try await client.commit(write).firstStat else { return nil }
+            guard let stat = try await client.direct.commit(write).firstStat else { return nil }
             return RunOnceSnapshot(record, stat)
         } catch {
             switch (error.code, error.failedOperation) {

@@ -35,7 +35,7 @@ extension RunOnce {
         // A transaction that fails changes nothing, and so wakes no waiter.
         trial.check(result, version: .max)
         do {
-            _ = try await client.commit(trial)
+            _ = try await client.direct.commit(trial)
             return false
         } catch {
             switch (error.code, error.failedOperation) {

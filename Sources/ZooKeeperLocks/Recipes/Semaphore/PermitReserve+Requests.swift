@@ -17,7 +17,7 @@ extension PermitReserve {
                 }
                 // The path exists, but stores no number of permits yet.
                 if PathMark.isBlank(data) {
-                    try await client.set(path, data: ParentData.semaphore(total), version: stat.version)
+                    try await client.direct.set(path, data: ParentData.semaphore(total), version: stat.version)
                     continue
                 }
                 guard ParentData(data).permits == total else { return nil }
@@ -32,7 +32,7 @@ extension PermitReserve {
                 // Raise the version, so that only one of several concurrent reservations succeeds.
                 transaction.set(path, data: data, version: stat.version)
                 // The next iteration lists the new reserve and returns it.
-                try await client.commit(transaction)
+                try await client.direct.commit(transaction)
             } catch {
                 // Another client wrote first, or the response was lost. The next iteration reads the current state.
                 let isResponseLost = error.outcomeIsUnknown && error.isRetriable

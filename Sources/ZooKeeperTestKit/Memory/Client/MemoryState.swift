@@ -45,6 +45,10 @@ struct MemoryState {
 
     mutating func age(_ path: NodePath, to count: Int32) { model.age(path, to: count) }
 
+    var unusedNodes: [NodePath] { model.members[MemberID(0)]?.tree.removable(at: model.now) ?? [] }
+
+    mutating func delete(listed paths: [NodePath]) { model.delete(listed: paths, by: MemberID(0)) }
+
     mutating func omit(_ path: NodePath) { model.omit(path, on: MemberID(0)) }
 
     // MARK: Clients

@@ -1,3 +1,5 @@
+package import ZooKeeper
+
 /// The clock, and the behaviour that is driven by timers rather than by messages.
 extension EnsembleModel {
     /// The time of the next timer, such as a ping or a session expiry.
@@ -55,7 +57,13 @@ extension EnsembleModel {
     private mutating func deleteUnusedNodes(_ leader: MemberID) {
         let next = now + configuration.containerCheckInterval
         withLeadership(of: leader) { $0.nextContainerCheck = next }
-        for path in members[leader]?.tree.removable(at: now + clockOffset) ?? [] {
+        delete(listed: members[leader]?.tree.removable(at: now + clockOffset) ?? [], by: leader)
+    }
+
+    /// Deletes the znodes that the leader has found unused. A real server takes time to work through that list, and deletes
+    /// each childless znode by its name, even if a persistent one has replaced the container (ZOOKEEPER-5129).
+    package mutating func delete(listed paths: [NodePath], by leader: MemberID) {
+        for path in paths {
             propose(0, by: leader) { leadership, _ in leadership.prepared.prepareRemoval(of: path) }
         }
     }

@@ -8,10 +8,16 @@ import ZooKeeperTestKit
 /// Tests that the servers do not delete what an application has written to a container of a recipe.
 @Suite(.lightweight) struct KeptPathTests {
     enum Write: CaseIterable {
-        case setOrCreate, update, ensureExistsAndSet, createIfMissingAndSet
+        case set, transaction, setOrCreate, update, ensureExistsAndSet, createIfMissingAndSet
 
         func store(at path: String, on client: ZooKeeperClient) async throws {
             switch self {
+            case .set: break
+            case .transaction:
+                var transaction = Transaction()
+                try transaction.set(path, data: [7])
+                try await client.commit(transaction)
+                return
             case .setOrCreate: return try await client.setOrCreate(path, data: [7])
             case .update:
                 try await client.update(path) { _ in [7] }
@@ -54,11 +60,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func updateSeesAParentAsEmpty() async throws {
+    @Test func updateSeesAParentAsMissing() async throws {
         try await ensemble.with { client in
             try await client.lock("/shop/stock").withLock { _ in
                 let written = try await client.update("/shop") { ($0 ?? [0]) + [7] }
-                #expect(written == [7])
+                #expect(written == [0, 7])
             }
         }
     }
@@ -71,7 +77,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [Write.setOrCreate, .ensureExistsAndSet, .createIfMissingAndSet])
+    @Test(arguments: [Write.set, .transaction, .setOrCreate, .ensureExistsAndSet, .createIfMissingAndSet])
     func writeIsSentWithoutWaitingForARead(write: Write) async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             try await client.create("/settings")
@@ -83,17 +89,20 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [Write.ensureExistsAndSet, .createIfMissingAndSet])
-    func largeZnodeIsNotDownloadedToCheckThatItExists(write: Write) async throws {
+    @Test func largeZnodeIsNotDownloadedToCheckOrReplaceIt() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
-            try await client.create("/settings", data: [UInt8](repeating: 1, count: 1000))
+            let data = [UInt8](repeating: 1, count: 70_000)
+            try await client.create("/settings", data: data)
             try await client.create("/settings/colour")
             let reads = Counter()
             interceptor.setRule { request in
                 if case .get = request { reads.add() }
                 return .forward
             }
-            try await write.store(at: "/settings", on: client)
+            try await client.ensureExists("/settings", mode: .persistent)
+            try await client.createIfMissing("/settings")
+            try await client.set("/settings", data: data)
+            try await client.setOrCreate("/settings", data: data)
             #expect(reads.value == 0)
         }
     }
@@ -102,7 +111,8 @@ import ZooKeeperTestKit
         try await ensemble.with { client in
             try await client.lock("/shop/stock").withLock { _ in
                 let readAndWrite = ACL([.read, .write], scheme: "world", id: "anyone")
-                try await client.setACL([readAndWrite], of: NodePath("/shop"))
+                // Another library adopts nothing when it sets an ACL.
+                _ = try await client.perform(.setACL(NodePath("/shop"), acl: [readAndWrite], version: nil))
                 for _ in 0..<2 {
                     let error = await #expect(throws: ZooKeeperError.self) {
                         try await write.store(at: "/shop", on: client)
@@ -172,7 +182,7 @@ import ZooKeeperTestKit
             // A later change replaces the path like any other.
             try await client.changePermits(of: "/exports", to: 20)
             try await client.semaphore("/exports", permits: 20).withPermits { _ in }
-            #expect(try await client.children("/exports") == [])
+            #expect(try await client.children("/exports") == [KeeperChild.name])
         }
     }
 

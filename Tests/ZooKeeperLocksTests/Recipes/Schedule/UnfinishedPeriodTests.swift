@@ -70,7 +70,7 @@ import ZooKeeperTestKit
         try await ensemble.with { other, _ in
             try await ensemble.with { client, interceptor in
                 interceptor.setRule { request in
-                    let isStart = request.operations.count > 1 && request.operations[0].path.name == "schedule-history"
+                    let isStart = request.operations.count > 2 && request.operations[0].path.name == "schedule-history"
                     if isStart, job.starts.all.isEmpty {
                         job.starts.append(job.clock.now)
                         ensemble.stall(.responsesAndEvents, of: client)

@@ -45,7 +45,7 @@ extension RestoredFixture {
         try #require(try await client.children(NodePath(path)) == reserve)
 
         try await client.changePermits(of: path, to: 3)
-        #expect(try await client.children(NodePath(path)) == [])
+        #expect(try await client.children(NodePath(path)) == ["_keep-lock-2147483647"])
     }
 
     func checkRecursiveChange() async throws {

@@ -54,7 +54,7 @@ struct JobStore: Sendable {
             return try await create(JobControlRecord.self, data: new.data, acl: acl)
         }
         do throws(ZooKeeperError) {
-            try await client.set(node(of: JobControlRecord.self), data: new.data, version: version)
+            try await client.direct.set(node(of: JobControlRecord.self), data: new.data, version: version)
             return true
         } catch {
             guard error.code == .badVersion || error.code == .noNode else { throw error }
@@ -73,7 +73,7 @@ struct JobStore: Sendable {
     /// Commits a transaction, and returns `false` if another client has changed or deleted one of its znodes.
     func commitUnlessChanged(_ transaction: Transaction) async throws(ZooKeeperError) -> Bool {
         do throws(ZooKeeperError) {
-            _ = try await client.commit(transaction)
+            _ = try await client.direct.commit(transaction)
             return true
         } catch {
             guard error.code == .badVersion || error.code == .noNode else { throw error }
@@ -100,7 +100,7 @@ struct JobStore: Sendable {
         while true {
             do throws(ZooKeeperError) {
                 try await checkAccess(toNew: node(of: type), acl: chosen)
-                try await client.create(node(of: type), data: data, acl: chosen)
+                try await client.direct.create(node(of: type), data: data, acl: chosen, isWithinRecipe: true)
                 return true
             } catch {
                 if error.code == .nodeExists { return false }
@@ -122,7 +122,7 @@ struct JobStore: Sendable {
         trial.set(node, data: [])
         trial.check(node, version: 0)
         do throws(ZooKeeperError) {
-            _ = try await client.commit(trial)
+            _ = try await client.direct.commit(trial)
         } catch {
             guard let failed = error.failedOperation else { throw error }
             guard failed > createIndex, error.code == .notAuthorized else { return }
