@@ -44,8 +44,6 @@ extension LockedRun {
                         }
                     }
                 continuation.yield(.connected(client))
-                // Ignore server errors here. The acquire call reports them.
-                if let error = try? await plan.openPathError(client) { throw error }
                 // A `--once-per` run needs no lock if the job's state already shows that its command must not start.
                 if let skip = await plan.skip(client) {
                     continuation.yield(.periodSkipped(skip))
@@ -62,7 +60,6 @@ extension LockedRun {
                         let lease = try await plan.acquire(client, since: waitStart) {
                             continuation.yield(.position($0))
                         }
-                        try await plan.verifyPrivacy(of: lease, client)
                         continuation.yield(.acquired(lease))
                         return
                     } catch LockError.timedOut where onlyTries {

@@ -70,42 +70,6 @@ struct RunPlan: Sendable {
         return note + (risk.map { "; \($0)" } ?? "")
     }
 
-    /// Returns an error if `--private` was passed, but the ACL of a lock's path grants access to all clients.
-    func openPathError(_ client: ZooKeeperClient) async throws(ZooKeeperError) -> ZklockError? {
-        for path in paths where acl == [.creator] {
-            do throws(ZooKeeperError) {
-                guard try await client.acl(of: path).acl.contains(where: { $0.scheme == ACL.open.scheme }) else {
-                    continue
-                }
-            } catch  where error.code == .noNode || error.code == .notAuthorized {
-                continue
-            }
-            let chroot = configuration.servers.drop { $0 != "/" }
-            return ZklockError(
-                "\(path): --private cannot protect this lock, because its path already exists with an open ACL: choose "
-                    + "another path, or log in with zkCli.sh and run 'setAcl \(chroot == "/" ? "" : chroot)\(path) auth::cdrwa', also for a job's znodes under it"
-            )
-        }
-        return nil
-    }
-
-    /// Releases `lease` and throws if its lock is not as private as requested. Another client may have created the path
-    /// since the check before the wait.
-    func verifyPrivacy(of lease: Lease, _ client: ZooKeeperClient) async throws {
-        // After a loss, the command does not start anyway.
-        while lease.isHeld {
-            do {
-                if let error = try await openPathError(client) { throw error }
-                return
-            } catch let error as ZooKeeperError where error.isRetriable {
-                await error.pauseIfBusy()
-            } catch {
-                await lease.release()
-                throw error
-            }
-        }
-    }
-
     /// Waits for the lock.
     ///
     /// - Parameter start: When the wait began.

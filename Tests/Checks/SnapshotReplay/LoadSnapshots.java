@@ -10,7 +10,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.apache.zookeeper.data.StatPersisted;
 import org.apache.zookeeper.server.DataNode;
 import org.apache.zookeeper.server.DataTree;
-import org.apache.zookeeper.server.EphemeralType;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 import org.apache.zookeeper.server.persistence.TxnLog;
 import org.apache.zookeeper.server.persistence.Util;
@@ -85,15 +84,14 @@ public final class LoadSnapshots {
     }
 
     /**
-     * Returns whether the replay bug explains why no listing reaches a znode, in a case that the manual describes. The znode
-     * must exist, its parent must have been created after the snapshot began, and it must be a contender, a claim's marker
-     * or a container's child.
+     * Returns whether the replay bug explains why no listing reaches a znode, and whether that is harmless. The znode must
+     * exist, and its parent must have been created after the snapshot began. It must be a contender, whose witness still
+     * blocks its queue, or a claim, whose record and marker still do. Any other omission can give a recipe a second holder.
      */
     private static boolean isKnownOmission(String path, DataTree tree, File snapshot) {
         DataNode parent = tree.getNode(path.substring(0, path.lastIndexOf('/')));
         return tree.getNode(path) != null && parent != null && parent.stat.getCzxid() > zxid(snapshot)
-                && (path.matches(".*/_c_[^/]*[0-9]{10}|.*/attempts/[^/]+/[^/]+")
-                        || parent.stat.getEphemeralOwner() == EphemeralType.CONTAINER_EPHEMERAL_OWNER);
+                && path.matches(".*/_c_[^/]*[0-9]{10}|.*/claims/[^/]+");
     }
 
     /** Returns whether a path lacks only the sequence numbers of its last children, which an omission causes too. */

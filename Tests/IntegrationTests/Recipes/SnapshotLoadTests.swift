@@ -93,6 +93,11 @@ import ZooKeeperTestKit
                 // A snapshot contains `/a` before `/o`. The ballast has an ACL of its own, so it protects no recipe's.
                 let acl = [ACL.open, .readable]
                 try await client.create("/a", acl: acl)
+                // Every recipe has a persistent parent. A keyed lock creates its own.
+                try await client.create("/o", acl: acl)
+                for recipe in Recipe.allCases where recipe != .key && recipe != .keys {
+                    for kind in ["open", "private"] { try await client.create("/o/\(recipe)-\(kind)", acl: acl) }
+                }
                 if Self.environment["SNAPSHOTS_UNPROTECTED"] != nil {
                     for index in 0..<1024 {
                         try await client.create(NodePath(unchecked: "/zookeeper/%acl-\(index)"), acl: acl)

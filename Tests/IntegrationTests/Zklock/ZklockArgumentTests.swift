@@ -105,7 +105,7 @@ import ZooKeeperLocks
                 """
             let ended = try await Shell.run("bash", script, Zklock(client.configuration))
             #expect(ended.output == "ran\nran\n")
-            #expect(ended.error.contains("/open: --private") && !ended.error.contains("/own"), "\(ended.error)")
+            #expect(ended.error.contains("existing path /open") && !ended.error.contains("/own"), "\(ended.error)")
         }
     }
 

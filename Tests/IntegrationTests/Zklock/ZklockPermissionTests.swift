@@ -60,19 +60,21 @@ import ZooKeeperLocks
         }
     }
 
-    @Test(arguments: [false, true]) func privateRunRejectsAnOpenPath(isOpenedDuringTheWait: Bool) async throws {
+    @Test(arguments: [false, true]) func privateRunRejectsAnOpenPath(isReplacedDuringTheWait: Bool) async throws {
         try await SharedServer.withRoot { configuration in
             var owner = configuration
             owner.credentials = [.digest(user: "me", password: "secret")]
             try await ZooKeeperClient.with(owner) { client in
                 let lease = try await client.lock(
-                    "/x", options: .init(acl: isOpenedDuringTheWait ? [.creator] : [.open])
+                    "/x", options: .init(acl: isReplacedDuringTheWait ? [.creator] : [.open])
                 ).acquire()
                 let script = #"ZKLOCK_AUTH=me:secret "$ZKLOCK" run --private /x -- echo held"#
                 async let run = Shell.run("sh", script, Zklock(configuration))
-                if isOpenedDuringTheWait {
-                    _ = try await Zklock.queue(client) { $0.entries.count == 2 }
+                if isReplacedDuringTheWait {
+                    // The waiter rejoins, as it does if a client without the ACL has created the path again.
+                    let waiter = try await Zklock.queue(client) { $0.entries.count == 2 }.entries[1]
                     try await client.setACL([.open], of: "/x")
+                    _ = try await client.break(waiter)
                 }
                 await lease.release()
                 let ended = try await run

@@ -183,7 +183,7 @@ import ZooKeeperTestKit
         var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "shop", password: "secret")]
         try await ensemble.with(configuration) { client in
-            try await client.create("/new")
+            try await client.create("/new", acl: [.loopback])
             let error = await #expect(throws: (any Error).self) {
                 try await recipe.use(client, [.digest(user: "shpo", password: "secret")] + others)
             }

@@ -58,8 +58,8 @@ import _ZooKeeperMutex
         var clients: [ZooKeeperClient] = []
         for user in ["ann", "bob", "cid", "dan"] { clients.append(try await client(user, of: ensemble)) }
         let path = try NodePath(recipe.path)
-        // Create the parent paths with an open ACL first.
-        await (try await recipe.acquire(clients[0], DistributedLock.Options())).release()
+        // Create the parent paths first, so that every client may use them.
+        await (try await recipe.acquire(clients[0], DistributedLock.Options(acl: [.loopback]))).release()
         let order = Recorder<Int>()
         // All sessions stay alive throughout, so no waiter can be unblocked by a session ending.
         try await within(.seconds(20)) { [clients] in
@@ -144,7 +144,7 @@ import _ZooKeeperMutex
         let ensemble = MemoryEnsemble()
         let (ann, bob) = (try await client("ann", of: ensemble), try await client("bob", of: ensemble))
         try await ensemble.with { anonymous in
-            await (try await anonymous.readWriteLock("/table").writeLock.acquire()).release()
+            try await anonymous.create("/table", acl: [.loopback])
             try await within(.seconds(20)) {
                 let path = try NodePath("/table")
                 let lease = try await ann.readWriteLock("/table", options: Self.creatorOnly).writeLock.acquire()
@@ -173,7 +173,7 @@ import _ZooKeeperMutex
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
         let ann = try await client("ann", of: ensemble)
         try await ensemble.with { admin in
-            try await admin.create(NodePath("/jobs"))
+            try await admin.create(NodePath("/jobs"), acl: [.loopback])
             let lease = try await ann.lock("/jobs", options: Self.creatorOnly).acquire()
             try await body(admin, lease)
         }
@@ -256,7 +256,7 @@ import _ZooKeeperMutex
         try await ensemble.with { anonymous in
             var options = LeaderElection.Options()
             options.acl = [.creator]
-            try await anonymous.create(NodePath("/office"))
+            try await anonymous.create(NodePath("/office"), acl: [.loopback])
             let first = try await ann.election("/office", options: options).campaign()
             let second = Task { [options] in try await bob.election("/office", options: options).campaign() }
             try await waitForChildren(of: NodePath("/office"), anonymous, count: 2)

@@ -7,9 +7,10 @@ extension MachineDriver {
     ///
     /// - Parameters:
     ///   - joining: Whether a listing that is already in flight is recent enough.
+    ///   - privacy: The check that has just been sent. Its failure replaces the listing.
     ///   - event: Creates the event that reports the result.
     func list(
-        _ path: NodePath, joining: Bool = false, _ entry: Entry,
+        _ path: NodePath, joining: Bool = false, after privacy: PrivacyCheck?, _ entry: Entry,
         as event: @escaping @Sendable (Result<QueueListing, RequestFailure>) -> Machine.Event
     ) {
         entry.services.listings.list(
@@ -17,7 +18,10 @@ extension MachineDriver {
         ) {
             let listing = $0.map { entry.driver.read($0, in: entry.session) }
             if case .success(let queue) = listing { entry.services.renewals.record(queue, of: path) }
-            entry.post(event(listing.mapError { $0.requiringPermission("read", on: path) }))
+            guard let privacy, case .success = listing else {
+                return entry.post(event(listing.mapError { $0.requiringPermission("read", on: path) }))
+            }
+            privacy.whenDone { entry.post(event($0.failure.map { .failure($0) } ?? listing)) }
         }
     }
 

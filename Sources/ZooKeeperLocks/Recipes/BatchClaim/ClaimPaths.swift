@@ -46,17 +46,16 @@ extension ClaimPaths {
     /// The claim excludes other workers, the record outlasts an unfinished attempt, and the marker's unique name
     /// identifies this owner's claim.
     func firstClaim(_ ownerData: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
-        // The placeholder keeps the marker visible after a faulty log replay. It is created and deleted under the
-        // record, so it is used only if every client that may create a child there may also delete it.
+        // Placeholders keep the record and the marker visible after a faulty log replay, which is enough to exclude
+        // other workers. They are used only if every client that may create a child may also delete it.
         let mayDelete = acl.allSatisfy { !$0.permissions.contains(.create) || $0.permissions.contains(.delete) }
-        let placeholder = mayDelete ? Placeholder.operations(at: marker) : []
-        return [
-            .create(claim, data: [], mode: .ephemeral, acl: acl),
-            .create(record, data: [], mode: .persistent, acl: acl),
-        ] + placeholder + [
-            .create(marker, data: [], mode: .ephemeral, acl: acl),
+        func creation(of node: NodePath, _ mode: CreateMode) -> [Transaction.Operation] {
+            (mayDelete ? Placeholder.operations(at: node) : []) + [.create(node, data: [], mode: mode, acl: acl)]
+        }
+        let exclusion = Transaction.Operation.create(claim, data: [], mode: .ephemeral, acl: acl)
+        return [exclusion] + creation(of: record, .persistent) + creation(of: marker, .ephemeral) + [
             // Only the response to a `set` includes the transaction's zxid.
-            .set(record, data: ownerData, version: nil),
+            .set(record, data: ownerData, version: nil)
         ]
     }
 

@@ -25,6 +25,8 @@ final class ClaimRun: RequestOwner {
         var batch: ClaimedBatch?
         /// The containers that the run has created, until it ends.
         var containers: [CreatedContainer]? = []
+        /// Whether the run cannot finish until a ``PrivacyCheck`` has passed.
+        var awaitsPrivacy: Bool
     }
 
     /// The pause before a request is sent again to a server that was too busy for it.
@@ -59,7 +61,8 @@ final class ClaimRun: RequestOwner {
         self.deadline = deadline
         self.ticket = ticket
         record = Owner.current(label: label, payload: recipe.options.payload).data
-        core = Locked(Core(round: ClaimRound(items.map(\.id), wanted: wanted)))
+        let awaitsPrivacy = PrivacyCheck.isNeeded(for: recipe.options.acl)
+        core = Locked(Core(round: ClaimRound(items.map(\.id), wanted: wanted), awaitsPrivacy: awaitsPrivacy))
     }
 
     var hasEnded: Bool { core.withLock { $0.isFinished } }
@@ -74,6 +77,7 @@ final class ClaimRun: RequestOwner {
         }
         defer { enclosingLoss?.end() }
         return await withTaskCancellationHandler {
+            checkPrivacy(isLast: false)
             // This does nothing if the task has already been cancelled.
             advance()
             await ending.value()
@@ -95,6 +99,7 @@ final class ClaimRun: RequestOwner {
     private func advance() {
         enum Next {
             case step(ClaimRound.Step)
+            case checkPrivacy
             case finish([Obtained])
             case nothing
         }
@@ -106,17 +111,43 @@ final class ClaimRun: RequestOwner {
                     return .step(step)
                 }
                 guard core.round.isFinished else { return .nothing }
+                guard !core.awaitsPrivacy else { return .checkPrivacy }
                 core.isFinished = true
                 return .finish(core.obtained)
             }
             switch next {
             case .step(.claim(let index)): send(.first, index)
-            case .step(.list): list(ItemName.Form.allCases.filter { form in items.contains { $0.form == form } })
+            case .step(.list): list(forms)
+            case .checkPrivacy: return checkPrivacy(isLast: true)
             case .finish(let obtained):
                 storeBatch(of: obtained)
                 ending.resolve(())
                 return
             case .nothing: return
+            }
+        }
+    }
+
+    private var forms: [ItemName.Form] { ItemName.Form.allCases.filter { form in items.contains { $0.form == form } } }
+
+    /// Checks the recipe's paths, if its ACL is private.
+    ///
+    /// - Parameter isLast: Whether the claims have their responses. A path that is still missing then has none of them.
+    private func checkPrivacy(isLast: Bool) {
+        guard core.withLock({ $0.awaitsPrivacy && !$0.isFinished }) else { return }
+        let folders = forms.flatMap { [$0.claims(recipe.path), $0.records(recipe.path)] }
+        let check = PrivacyCheck.start(
+            of: .init(given: [recipe.path], inner: folders), acl: recipe.options.acl, in: session, of: recipe.client,
+            deadline: .firm(at: deadline))
+        check?.whenDone { [self] verdict in
+            switch verdict {
+            case .missing where !isLast: break
+            case .closed, .missing:
+                core.withLock { $0.awaitsPrivacy = false }
+                if isLast { advance() }
+            case .failed(let failure) where failure.code.isTransient && ContinuousClock.now < deadline:
+                if isLast { TimerThread.shared.schedule(at: .now + Self.busyPause) { self.advance() } }
+            case .failed(let failure): end(failure)
             }
         }
     }
@@ -182,6 +213,7 @@ final class ClaimRun: RequestOwner {
             if case .failure(let failure) = result { return handle(.failed(failure), index) }
             ensureExists(form.records(recipe.path)) { [self] result in
                 if case .failure(let failure) = result { return handle(.failed(failure), index) }
+                checkPrivacy(isLast: false)
                 handle(.done, index)
             }
         }

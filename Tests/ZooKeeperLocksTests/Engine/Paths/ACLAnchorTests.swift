@@ -81,7 +81,7 @@ import ZooKeeperTestKit
     @Test(arguments: [["a"], ["a", "b"]], [ACL.open, .creator])
     func anchorPrecedesTheDeletionOfAKey(keys: [String], entry: ACL) async throws {
         let requests = try await session { client in
-            try await client.create("/p", acl: [.open, .readable])
+            try await client.create("/p", acl: [.loopback])
             try await client.keyedLock("/p", options: .init(acl: [entry])).withLocks(keys) { _ in }
         }
         #expect(try anchoring(of: [entry], in: requests) < deletion(of: "/p/a", in: requests))
@@ -117,14 +117,14 @@ import ZooKeeperTestKit
             let requests = try await session { client in
                 for index in 0..<paths { try await lock("/\(paths)-\(index)", client) }
             }
-            return requests.count { if case .getACL = $0 { true } else { false } }
+            return requests.count { if case .getACL(let path) = $0 { path.parent == Self.folder } else { false } }
         }
         #expect(try await reads(paths: 1) == reads(paths: 5))
     }
 
     @Test func lockOnAnExistingPathNeedsNoAnchor() async throws {
         let requests = try await session { client in
-            try await client.create("/p")
+            try await client.create("/p", acl: [.loopback])
             try await lock("/p", client)
         }
         #expect(!requests.contains { $0.path?.string.hasPrefix("/zookeeper") == true })
@@ -153,7 +153,7 @@ import ZooKeeperTestKit
     @Test func anchorUnderALocksPathSurvivesItsReplacementAndRenewal() async throws {
         try await session { client in
             let path = try NodePath("/rows")
-            try await client.changeStripes(of: "/rows", to: 2)
+            try await client.changeStripes(of: "/rows", to: 2, acl: [.loopback])
             let anchor = try await client.create("/rows/%acl-1", acl: [.creator]).path
             try await client.changeStripes(of: "/rows", to: 4)
 

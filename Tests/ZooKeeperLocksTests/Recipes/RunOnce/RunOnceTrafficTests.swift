@@ -70,14 +70,14 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test func callForANewPathTakesSixWritesAndLeavesOnlyItsResult() async throws {
+    @Test func callForANewPathTakesSevenWritesAndLeavesOnlyItsResult() async throws {
         try await with { once in
             // A session's first path also needs the anchor of its ACL.
             try await once.client.runOnce("/earlier").run { _ in }
             requests.removeAll()
             try await once.run { _ in }
             let heartbeats = requests.all.count { if case .check = $0.operations.last { true } else { false } }
-            #expect(requests.all.count(where: \.isWrite) - heartbeats == 6)
+            #expect(requests.all.count(where: \.isWrite) - heartbeats == 7)
             let children = try await once.client.children(once.path)
             #expect(children == ["result"])
         }

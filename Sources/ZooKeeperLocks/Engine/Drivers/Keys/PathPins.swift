@@ -14,10 +14,12 @@ final class PathPins: Sendable {
 
     private let lockQueue: LockQueue
     private let session: Session
+    private let needsPlaceholders: Bool
     /// The pin of each path, or `nil` once they are being removed.
     private let pins = Locked<[NodePath: NodePath]?>([:])
 
-    init(for lockQueue: LockQueue, in session: Session) {
+    init(for lockQueue: LockQueue, in session: Session, needsPlaceholders: Bool) {
+        self.needsPlaceholders = needsPlaceholders
         self.lockQueue = lockQueue
         self.session = session
     }
@@ -41,6 +43,7 @@ final class PathPins: Sendable {
         let acl = lockQueue.configuration.acl
         // A further attempt means that the path was deleted, so create it again directly ahead of the pin.
         if attempt > 1, session.isKnownUsable(acl) {
+            if needsPlaceholders { session.sendPlaceholder(at: path, deadline: deadline) }
             session.createContainer(path, data: ParentData.empty, acl: acl, deadline: deadline) { _ in }
         }
         session.submitCounted(.create(node, data: [], mode: .ephemeral, acl: acl), deadline: deadline) {
