@@ -12,7 +12,8 @@ extension ZooKeeperClient {
         return (acl, stat)
     }
 
-    /// Replaces the ACL of a znode. If a lock has created the znode, this method [adopts](<doc:Znodes#Znodes-that-locks-have-created>) it.
+    /// Replaces the ACL of a znode. If a lock has created the znode, this method
+    /// [adopts](<doc:Znodes#Znodes-that-locks-have-created>) it.
     ///
     /// - Parameters:
     ///   - acl: The new ACL, which replaces all existing entries.

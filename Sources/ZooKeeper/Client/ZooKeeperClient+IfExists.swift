@@ -54,7 +54,8 @@ extension ZooKeeperClient {
     /// Creates a znode if it does not exist, along with any missing parents. An existing znode is left unchanged.
     ///
     /// Missing parents are created with an open ACL. They are persistent if `mode` is `.persistent`, and containers
-    /// otherwise. A znode that a lock has created counts as missing, and is [adopted](<doc:Znodes#Znodes-that-locks-have-created>).
+    /// otherwise. A znode that a lock has created counts as missing, and is
+    /// [adopted](<doc:Znodes#Znodes-that-locks-have-created>).
     ///
     /// ```swift
     /// if try await client.createIfMissing(NodePath("/reports/2026-12")) { print("created the znode") }

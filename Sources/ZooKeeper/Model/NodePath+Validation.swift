@@ -2,8 +2,8 @@ extension NodePath {
     /// Returns the reason why `string` is not a valid path, or `nil` if it is one.
     ///
     /// This applies the rules of the server's `PathUtils.validatePath` and two additional safeguards: the reserved
-    /// `/zookeeper` tree is rejected, apart from anchors, and the length is limited. NUL characters must also be rejected here, because the
-    /// C client silently truncates a string at the first one.
+    /// `/zookeeper` tree is rejected, apart from anchors, and the length is limited. NUL characters must also be
+    /// rejected here, because the C client silently truncates a string at the first one.
     static func validationError(in string: String) -> String? {
         guard !string.isEmpty else { return "the path is empty" }
         guard string.utf8.first == UInt8(ascii: "/") else { return "a path must begin with '/': '\(string.printable)'" }

@@ -147,9 +147,9 @@ struct ServerResponse {
 
     /// The versions that have all known security fixes.
     ///
-    /// These versions still have the snapshot replay bug and ZOOKEEPER-4689, so `zklock doctor` warns about them too. Debian 12 and 13
-    /// package 3.8.0 and 3.9.3, so use Apache's release in production. The library's minimum is 3.5.3 because it needs
-    /// container znodes.
+    /// These versions still have the snapshot replay bug, so `zklock doctor` warns about them too, and they have
+    /// ZOOKEEPER-4689. Debian 12 and 13 package 3.8.0 and 3.9.3, so use Apache's release in production. The library's
+    /// minimum is 3.5.3 because it needs container znodes.
     ///
     /// Version 3.9.2 has neither ZOOKEEPER-4785, ZOOKEEPER-4925 nor the snapshot replay bug, but lacks the fixes for
     /// followers that rejoin (ZOOKEEPER-4394 and ZOOKEEPER-4712) and for servers that cannot load their data
