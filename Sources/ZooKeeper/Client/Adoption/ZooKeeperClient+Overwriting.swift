@@ -109,6 +109,8 @@ extension ZooKeeperClient {
                 _ = try await keep(path)
             }
         } catch  where error.code != .noNode {
+            // Without the old data, nothing can undo the write.
+            if case .unknown = finding { throw error.explainingAdoption(of: path).withUnknownOutcome }
             throw error.explainingAdoption(of: path)
         } catch {
             // The check below reports the deletion.
