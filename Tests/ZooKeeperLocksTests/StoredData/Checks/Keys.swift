@@ -27,6 +27,11 @@ extension RestoredFixture {
         // A search without the login does not report the anchor as unreadable.
         #expect(try await client.deadlocks(under: NodePath("/keys")).unreadable == [])
 
+        // The recorded path is open, so a private lock needs the upgrade step.
+        let error = await #expect(throws: LockError.self) { try await anchors(afterLockingWith: [.creator]) }
+        #expect(error?.session?.code == .invalidACL)
+        try await writer.setACL([.creator, .readable], of: "/keys")
+
         // A sweep does not mistake the anchor for an unused key.
         #expect(try await anchors(afterLockingWith: [.creator]) == ["%acl-0"])
     }
