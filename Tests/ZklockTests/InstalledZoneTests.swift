@@ -28,7 +28,7 @@ import Testing
             for name in TestSelection.sample(oneIn: 20, of: try Self.installedNames()) {
                 setenv("TZ", name, 1)
                 tzset()
-                let clock = try #require(InstalledZone(named: name)?.clock)
+                let clock = try #require(InstalledZone.clock(named: name))
                 let library = JobSchedule.cron("CRON_TZ=\(name) 30 12 * * *", in: .gmt)
                 let tool = RunSchedule(interval: try RunInterval(argument: "30 12 * * *"), zone: name)
                 for start in [january2027, january2027 + 20 * year] {
@@ -76,6 +76,32 @@ import Testing
             let zone = try #require(TimeZone(identifier: "Europe/Berlin"))
             for schedule in [JobSchedule.daily(hour: 10, in: zone), .cron("0 10 * * *", in: zone)] {
                 try #require(schedule.next(after: 1_798_761_600_000)?.timestamp == "2027-01-01T01:00:00Z")
+            }
+        }
+    }
+
+    /// An image that copies its zone to `/etc/localtime` replaces the file of UTC, to which that path is a link.
+    @Test func utcHasNoOffsetWhateverItsFileContains() async {
+        await #expect(processExitsWith: .success) {
+            let folder = FileManager.default.temporaryDirectory.appending(path: "zones-\(UUID())")
+            defer { try? FileManager.default.removeItem(at: folder) }
+            try FileManager.default.createDirectory(
+                at: folder.appending(path: "Etc"), withIntermediateDirectories: true)
+            let aliases = ["UTC", "UCT", "Universal", "Zulu", "GMT", "GMT0", "GMT+0", "GMT-0", "Greenwich"]
+            let names = aliases + aliases.map { "Etc/\($0)" }
+            let shanghai = try Data(contentsOf: URL(filePath: "/usr/share/zoneinfo/Asia/Shanghai"))
+            for name in names { try shanghai.write(to: folder.appending(path: name)) }
+            setenv("TZDIR", folder.path, 1)
+            let midnight: Int64 = 1_798_761_600_000
+            for name in names {
+                var schedules = [JobSchedule.cron("CRON_TZ=\(name) 0 2 * * *", in: .gmt)]
+                if let zone = TimeZone(identifier: name) { schedules.append(.daily(hour: 2, in: zone)) }
+                for schedule in schedules { try #require(schedule.next(after: midnight) == midnight + 7_200_000) }
+                setenv("TZ", name, 1)
+                for zone in [name, nil] {
+                    let day = RunSchedule(interval: .calendar(.day), zone: zone).period(containing: midnight)
+                    try #require(day.times.lowerBound == midnight, "\(name)")
+                }
             }
         }
     }

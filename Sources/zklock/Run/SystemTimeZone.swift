@@ -12,7 +12,10 @@ enum SystemTimeZone {
 
     /// Returns the clock of a zone, or this machine's for `nil`. Like the C library, it uses UTC for an unknown name.
     static func clock(of name: String?) -> LocalClock {
-        if let name { return InstalledZone(named: name)?.clock ?? LocalClock { _ in 0 } }
+        if let name { return InstalledZone.clock(named: name) ?? LocalClock { _ in 0 } }
+        if let setting = Environment["TZ"], InstalledZone.isUTC(String(setting.trimmingPrefix(":"))) {
+            return LocalClock { _ in 0 }
+        }
         // Only the C library knows all the ways in which a machine's zone can be set.
         tzset()
         return LocalClock { instant in
@@ -35,7 +38,7 @@ enum SystemTimeZone {
     /// Returns whether the C library would silently use UTC for a value of `TZ` that means another zone.
     static func isMissing(_ setting: String) -> Bool {
         let name = setting.drop { $0 == ":" }
-        let isUTC = ["UTC", "GMT", "UCT", "Universal", "Zulu"].contains(name.split(separator: "/").last ?? "UTC")
+        let isUTC = InstalledZone.isUTC(String(name.split(separator: "/").last ?? "UTC"))
         // A POSIX rule, such as CET-1CEST or <+03>-3, has an offset after its abbreviation and needs no file.
         let rest = name.hasPrefix("<") ? name.drop { $0 != ">" }.dropFirst() : name.drop(while: \.isLetter)
         let isRule = name.count - rest.count >= 3 && rest.drop(while: "+-".contains).first?.isNumber == true

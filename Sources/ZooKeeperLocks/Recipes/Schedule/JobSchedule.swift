@@ -76,7 +76,7 @@ public struct JobSchedule: Sendable {
                 return CronSchedule(expression, in: timeZone.identifier).times(on: LocalClock(timeZone))
             }
             let known = TimeZone(identifier: name)
-            guard let clock = InstalledZone(named: name)?.clock ?? known.map(LocalClock.init) else {
+            guard let clock = InstalledZone.clock(named: name) ?? known.map(LocalClock.init) else {
                 return .invalid(
                     "there is no time zone '\(name.sanitized)'; use a name such as Europe/Berlin, and install tzdata")
             }

@@ -20,8 +20,22 @@ package final class InstalledZone: Sendable {
         ProcessInfo.processInfo.environment["TZDIR"].flatMap { $0.isEmpty ? nil : $0 } ?? "/usr/share/zoneinfo"
     }
 
-    /// Returns `nil` if there is no valid file for the name.
-    package init?(named name: String) {
+    /// Returns the clock of a zone, or `nil` if there is no valid file for the name.
+    ///
+    /// UTC ignores its file, which an image replaces if it copies another zone to the link `/etc/localtime`.
+    package static func clock(named name: String) -> LocalClock? {
+        guard !isUTC(name) else { return LocalClock { _ in 0 } }
+        guard let zone = InstalledZone(named: name) else { return nil }
+        return LocalClock { zone.file.offset(at: $0 / Milliseconds.second) }
+    }
+
+    /// Returns whether `name` is one of the names that `tzdata` has for UTC.
+    package static func isUTC(_ name: String) -> Bool {
+        let alias = name.trimmingPrefix("posix/").trimmingPrefix("right/").trimmingPrefix("Etc/")
+        return ["UTC", "UCT", "Universal", "Zulu", "GMT", "GMT0", "GMT+0", "GMT-0", "Greenwich"].contains(alias)
+    }
+
+    private init?(named name: String) {
         guard !name.hasPrefix("/"), !name.contains("..") else { return nil }
         path = "\(Self.directory)/\(name)"
         guard let file = Self.read(path) else { return nil }
@@ -31,7 +45,7 @@ package final class InstalledZone: Sendable {
     /// Returns the name of the zone that `text` spells in any case, or `nil` if none is installed. UTC needs no file.
     package static func name(matching text: String) -> String? {
         if text.uppercased() == "UTC" { return "UTC" }
-        if InstalledZone(named: text) != nil { return text }
+        if clock(named: text) != nil { return text }
         var components: [String] = []
         for wanted in text.lowercased().split(separator: "/", omittingEmptySubsequences: false) {
             let entries = try? FileManager.default.contentsOfDirectory(
@@ -40,10 +54,8 @@ package final class InstalledZone: Sendable {
             components.append(entry)
         }
         let name = components.joined(separator: "/")
-        return InstalledZone(named: name) == nil ? nil : name
+        return clock(named: name) == nil ? nil : name
     }
-
-    package var clock: LocalClock { LocalClock { [self] in file.offset(at: $0 / Milliseconds.second) } }
 
     private var file: ZoneFile {
         latest.withLock { latest in

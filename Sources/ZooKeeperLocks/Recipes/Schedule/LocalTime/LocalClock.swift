@@ -18,7 +18,7 @@ package struct LocalClock: Sendable {
     /// Uses Foundation's rules only if the zone is not installed, as with a fixed offset.
     init(_ timeZone: TimeZone) {
         self =
-            InstalledZone(named: timeZone.identifier)?.clock
+            InstalledZone.clock(named: timeZone.identifier)
             ?? LocalClock { timeZone.secondsFromGMT(for: Date(milliseconds: $0)) }
     }
 
