@@ -20,13 +20,12 @@ final class RunningJobs: Sendable {
 
     static func of(_ client: ZooKeeperClient) -> RunningJobs { client.attachments.value(of: Self.self) { Self() } }
 
-    /// Adds an instance. It belongs to the same job as another if they share either their value or their source location.
+    /// Adds an instance. Only the copies of one value count as the same job.
     func add(_ job: ScheduledJob, at location: String) throws(LockError) -> Instance {
         let instance = Instance(of: job, at: location)
         let rival = instances.withLock { instances -> Instance? in
             let others = instances[job.path, default: []]
-            let isSameJob = others.contains { $0.job === instance.job || $0.location == location }
-            if let rival = others.first, !isSameJob { return rival }
+            if let rival = others.first, rival.job !== instance.job { return rival }
             instances[job.path] = others + [instance]
             return nil
         }
@@ -35,8 +34,9 @@ final class RunningJobs: Sendable {
             ZooKeeperError(
                 .invalidArgument, operation: "schedule", path: job.path,
                 detail:
-                    "the job at \(location) has the same path as that at \(rival.location), so only one would run in "
-                    + "each period; give each job its own path, and take a common lock if they must not overlap"))
+                    "this client is already running another job at the path, from \(rival.location), so only one would run "
+                    + "in each period; give each job its own path, and take a common lock if they must not overlap; for "
+                    + "two instances of one job, run the same ScheduledJob value"))
     }
 
     func remove(_ instance: Instance) {

@@ -174,7 +174,7 @@ public struct ScheduledJob: Sendable {
     /// a schedule other than ``JobSchedule/onRequest`` has no more dates. A graceful shutdown lets a running body
     /// finish. The method keeps retrying while the servers are unavailable.
     ///
-    /// A client runs only one job at a path. Calls on the same value or from the same source line count as one job.
+    /// A client runs only one job at a path. Only calls on the same value, or on copies of it, count as one job.
     ///
     /// - Parameters:
     ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.

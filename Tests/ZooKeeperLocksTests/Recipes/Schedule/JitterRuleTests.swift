@@ -137,13 +137,16 @@ private struct RandomJob {
     let control: JobControl
     private(set) var instances: [Task<Void, any Error>] = []
     private var random: SeededGenerator
+    /// The instances alternate between two clients, because they overlap in a rolling deployment.
+    private var clients: [ZooKeeperClient]
 
     init(seed: UInt64) async throws {
         random = SeededGenerator(seed: seed)
         var configuration = MemoryEnsemble.testConfiguration
         configuration.logger = Logger(label: "job") { [reports] _ in Handler(reports: reports) }
-        let client = try await MemoryEnsemble().connect(configuration)
-        control = try client.schedule(Self.path, on: .onRequest, options: .init(clock: clock)).control
+        let ensemble = MemoryEnsemble()
+        clients = try await [ensemble.connect(configuration), ensemble.connect(configuration)]
+        control = try clients[0].schedule(Self.path, on: .onRequest, options: .init(clock: clock)).control
     }
 
     mutating func number(in range: Range<Int>) -> Int { Int.random(in: range, using: &random) }
@@ -155,7 +158,8 @@ private struct RandomJob {
         options.retryDelay = .seconds(number(in: 1..<500))
         options.makesUpMissedPeriod = number(in: 0..<2) == 0
         if number(in: 0..<3) == 0 { options.maximumLateness = .seconds(number(in: 1..<3000)) }
-        let job = try control.client.schedule(Self.path, on: schedule, options: options)
+        clients.reverse()
+        let job = try clients[0].schedule(Self.path, on: schedule, options: options)
         let instance = Task { [clock, attempts, completed, seed = random.next()] in
             var random = SeededGenerator(seed: seed)
             try await job.run { period, _ in
@@ -184,7 +188,7 @@ private struct RandomJob {
 
     mutating func end() async throws {
         try await stopOldestInstance()
-        await control.client.close()
+        for client in clients { await client.close() }
         await flushLog()
     }
 }
