@@ -80,6 +80,26 @@ private actor Instance {
         try await lines.line(containing: "did not start the work in time")
     }
 
+    @Test func jobThatHangsAfterAConflictingStartKeepsNoLock() async throws {
+        try await InterceptedEnsemble(tick: 500).with(Self.configuration) { client, interceptor in
+            let (instance, conflicts) = (Instance(), Counter())
+            defer { instance.executor.allow(.max) }
+            // A start writes the job's record to read the leader's time, and then records the attempt in the history too.
+            interceptor.setRule { request in
+                guard case .commit(let operations) = request, case .set(let path, _, _)? = operations.first else {
+                    return .forward
+                }
+                if path.name == JobHistory.nodeName, conflicts.add() == 1 { return .reject(.badVersion) }
+                if path.name == JobRecord.nodeName, conflicts.value > 0 { instance.executor.allow(0) }
+                return .forward
+            }
+            let call = Task { try await instance.call(.job, on: client) {} }
+            defer { call.cancel() }
+            try await waitUntil { instance.executor.isHung }
+            try await expectNoContenders(of: client, "the second start keeps the lock")
+        }
+    }
+
     /// Releases the lock once the instance's call is suspended in its queue.
     private func release(_ lease: Lease, to instance: Instance, on client: ZooKeeperClient) async throws {
         try await within(.seconds(30)) { try await waitForChildren(of: lease.path, client, count: 2) }

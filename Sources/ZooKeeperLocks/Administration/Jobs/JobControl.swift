@@ -91,7 +91,7 @@ public struct JobControl: Sendable {
     /// A period that became due during the pause runs only with ``ScheduledJob/Options/makesUpMissedPeriod``, or if one
     /// run lasted for the whole pause.
     ///
-    /// After the pause, the retries of a failed period continue.
+    /// After the pause, a period that was due before it runs, and the retries of a failed period continue.
     ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
     public func resume() async throws(ZooKeeperError) {

@@ -38,7 +38,8 @@ public struct JobStatus: Hashable, Sendable {
     /// The start of the next period, or `nil` if there is none or the schedule is unknown.
     ///
     /// The instances update this time in each period. It is in the past if none is running, or if all of them are
-    /// waiting for a run in progress or for their jitter. While the job is paused, it can be up to 10 s behind.
+    /// waiting for a run in progress, for their jitter, or for the end of a pause that began after that time. A paused
+    /// job can also be up to 10 s behind.
     ///
     /// This time does not show a pending retry, and does not include the jitter.
     public var nextScheduledTime: Date?

@@ -5,7 +5,11 @@ struct JobActivity: Sendable {
 
     /// When this instance started or the job was resumed, or `nil` while the job is paused.
     private(set) var activeSince: Int64?
-    /// When this instance last found the job paused.
+    /// The start of the pause that this instance last found, on the operator's clock.
+    private var recordedStart: Int64?
+    /// When this instance first found that pause.
+    private var firstSeenPaused: Int64 = 0
+    /// When this instance last found it.
     private var lastSeenPaused: Int64 = 0
     private var readStart: Int64?
 
@@ -14,15 +18,20 @@ struct JobActivity: Sendable {
     /// Records when the read for the next decision starts. The job may be resumed before a slow read has ended.
     mutating func beginRead(at now: Int64) { readStart = now }
 
-    /// Returns the times of the latest pause. What this instance has seen takes precedence over the operators' clocks.
-    func pauseTimes(in control: JobControlRecord?, at now: Int64) -> JobControlRecord.PauseTimes? {
-        guard activeSince == nil else { return control?.latestPause }
-        guard control?.pause == nil else { return .init(start: .min) }
-        // A run or an outage can keep the instance from seeing the resumption until a later period.
-        guard let end = control?.latestPause?.end, end >= lastSeenPaused - Self.toleratedSkew else {
-            return .init(start: .min, end: now)
-        }
-        return .init(start: .min, end: min(now, max(end, lastSeenPaused + 1)))
+    /// Returns the times of the recent pauses. The operators' clocks may be wrong, so they include the time for which this
+    /// instance has itself found the job paused.
+    func pauses(in control: JobControlRecord?, at now: Int64) -> [JobControlRecord.PauseTimes] {
+        let recorded = control?.pauses ?? []
+        let hasLaterPause = control?.latestPause.map { $0.start != recordedStart } ?? false
+        guard activeSince == nil, !hasLaterPause else { return recorded }
+        let end = control?.pause == nil ? resumption(in: control, at: now) : nil
+        return recorded + [.init(start: firstSeenPaused, end: end)]
+    }
+
+    /// A run or an outage can keep the instance from seeing the resumption until a later period.
+    private func resumption(in control: JobControlRecord?, at now: Int64) -> Int64 {
+        guard let end = control?.latestPause?.end, end >= lastSeenPaused - Self.toleratedSkew else { return now }
+        return min(now, max(end, lastSeenPaused + 1))
     }
 
     /// Records whether the job is paused, and returns a notice if that has changed.
@@ -32,10 +41,12 @@ struct JobActivity: Sendable {
             activeSince = nil
             // The job may have been resumed during a slow read, so use the time at which that read began.
             lastSeenPaused = readStart ?? now
+            if !wasPaused || recordedStart != control?.latestPause?.start { firstSeenPaused = now }
+            recordedStart = control?.latestPause?.start
             return wasPaused ? nil : .paused(pause)
         }
         guard wasPaused else { return nil }
-        activeSince = pauseTimes(in: control, at: now)?.end ?? now
+        activeSince = resumption(in: control, at: now)
         // Removing the job also ends its pause, but has its own notice.
         let isRemoved = control == nil
         return isRemoved ? nil : .resumed
@@ -43,6 +54,7 @@ struct JobActivity: Sendable {
 
     mutating func correctClock(by correction: Int64) {
         activeSince? += correction
+        firstSeenPaused += correction
         lastSeenPaused += correction
         readStart? += correction
     }

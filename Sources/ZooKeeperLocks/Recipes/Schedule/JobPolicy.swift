@@ -8,6 +8,8 @@ struct JobPolicy: Sendable {
         case reject(JobRequest, reason: String)
         /// Wait until this time, or until the control znode changes. `nil` if the schedule has no more dates.
         case wait(until: Int64?)
+        /// Wait in the same way, but publish no timetable, because the current period must run if the job is resumed.
+        case awaitResumption(until: Int64?)
     }
 
     /// What the instance has read for one decision.
@@ -19,8 +21,12 @@ struct JobPolicy: Sendable {
         var since: Int64?
         /// Whether the instance held the job's lock when it read `record`.
         var holdsLock: Bool = false
+        /// The recent pauses, which ``JobPolicy/decide(_:)`` fills in.
+        fileprivate(set) var pauses: [JobControlRecord.PauseTimes] = []
 
         var now: Int64 { position.now }
+
+        func isPaused(at time: Int64) -> Bool { pauses.contains { $0.contains(time) } }
 
         func isBeforeSchedule(_ period: JobPeriod) -> Bool { since.map { period.start < $0 } ?? false }
 
@@ -60,9 +66,10 @@ struct JobPolicy: Sendable {
     // MARK: Deciding
 
     /// Collects the notices about what has changed, and decides on a pending request or else on the current period.
-    mutating func decide(_ job: Situation) -> Decision {
-        let pause = activity.pauseTimes(in: job.control, at: job.now)
-        notices += skipped.accountForEndedPeriods(job, pause: pause)
+    mutating func decide(_ situation: Situation) -> Decision {
+        var job = situation
+        job.pauses = activity.pauses(in: job.control, at: job.now)
+        notices += skipped.accountForEndedPeriods(job)
         checkForRemoval(job)
         report(activity.update(from: job.control, at: job.now))
         checkForInterruption(job)
@@ -74,12 +81,12 @@ struct JobPolicy: Sendable {
             let decision = decide(request, at: job.now)
             // Only the instance that holds the lock really starts the run.
             if job.holdsLock, case .run(let requested, _) = decision {
-                reportPeriod(passedOverBy: requested, job, pause: pause)
+                reportPeriod(passedOverBy: requested, job)
             }
             return decision
         }
         guard let period = job.position.current else { return .wait(until: job.position.next.map(timeline.dueTime)) }
-        return decide(period, job, pause: pause)
+        return decide(period, job)
     }
 
     /// A request uses the schedule without its jitter.
@@ -94,8 +101,7 @@ struct JobPolicy: Sendable {
     }
 
     /// Decides whether the current period gets an attempt now, later or not at all.
-    private mutating func decide(_ period: JobPeriod, _ job: Situation, pause: JobControlRecord.PauseTimes?) -> Decision
-    {
+    private mutating func decide(_ period: JobPeriod, _ job: Situation) -> Decision {
         let previous = job.record?.scheduled == period.start ? job.record : nil
         let isStarted = previous != nil
         if let previous, previous.outcome == .running {
@@ -114,19 +120,22 @@ struct JobPolicy: Sendable {
             return .wait(until: period.end)
         }
         guard finishedPeriod != period.start else { return .wait(until: period.end) }
-        // An instance is active from its start or the job's resumption, for as long as the job is not paused.
-        guard let activeSince = activity.activeSince else { return skip(period, .paused, isStarted: isStarted) }
 
         let due = dueTime(of: period, announced: job.control?.timetable)
+        // An instance is active from its start or the job's resumption, for as long as the job is not paused.
+        let activeSince = activity.activeSince
+        if activeSince == nil, isStarted || job.isPaused(at: due) { return skip(period, .paused, isStarted: isStarted) }
+
         let isLate = options.maximumLateness.map { .milliseconds(job.now - due) > $0 } ?? false
-        let wasMissed = !isStarted && due < activeSince
+        let wasMissed = !isStarted && due < (activeSince ?? .max)
         // A period from before this schedule replaced the previous one is neither made up nor reported.
         if wasMissed, job.isBeforeSchedule(period) { return .wait(until: period.end) }
         if wasMissed, !options.makesUpMissedPeriod {
-            if pause?.contains(due) == true { return skip(period, .paused, isStarted: false) }
+            if job.isPaused(at: due) { return skip(period, .paused, isStarted: false) }
             guard job.isAwaited(period) else { return skip(period, .missed, isStarted: false) }
         }
         if isLate { return skip(period, .late, isStarted: isStarted) }
+        guard let activeSince else { return .awaitResumption(until: period.end) }
 
         // Only a failure delays the next attempt, and a cancellation because an instance was stopping does not count as
         // one. After a crash, the session timeout has already provided a delay.
@@ -147,14 +156,12 @@ struct JobPolicy: Sendable {
     /// Reports the current period as skipped if it has had no attempt, and the requested run is for a later one.
     ///
     /// With jitter, the next period can be requested while it is waiting for its delay. Completing it ends the current one.
-    private mutating func reportPeriod(
-        passedOverBy requested: JobPeriod, _ job: Situation, pause: JobControlRecord.PauseTimes?
-    ) {
+    private mutating func reportPeriod(passedOverBy requested: JobPeriod, _ job: Situation) {
         guard let current = job.position.current, current.start < requested.start, !job.isBeforeSchedule(current) else {
             return
         }
         if let attempted = job.record?.scheduled, attempted >= current.start { return }
-        let reason: JobNotice.SkipReason = pause?.contains(current.due) == true ? .paused : .missed
+        let reason: JobNotice.SkipReason = job.isPaused(at: current.due) ? .paused : .missed
         report(skipped.skip(current, reason, isStarted: false))
     }
 

@@ -20,8 +20,7 @@ struct SkippedPeriods: Sendable {
     // MARK: Earlier periods
 
     /// Returns the notices for the periods that have ended without an attempt.
-    mutating func accountForEndedPeriods(_ job: JobPolicy.Situation, pause: JobControlRecord.PauseTimes?) -> [JobNotice]
-    {
+    mutating func accountForEndedPeriods(_ job: JobPolicy.Situation) -> [JobNotice] {
         // This is the current time, or just before the scheduled time of a period that is still waiting for its jitter.
         let reached = job.position.reached
         // Instances publish their next period in the control znode's timetable, and have then accounted for all earlier
@@ -43,7 +42,7 @@ struct SkippedPeriods: Sendable {
         if let since = job.since { start = max(start, since) }
         let skipped = Dictionary(grouping: periods(after: start, before: current.start)) {
             period -> JobNotice.SkipReason in
-            pause?.contains(timeline.dueTime(of: period)) == true ? .paused : .missed
+            job.isPaused(at: timeline.dueTime(of: period)) ? .paused : .missed
         }
         return JobNotice.SkipReason.allCases.compactMap { reason in
             guard let periods = skipped[reason], let first = periods.first else { return nil }

@@ -45,6 +45,61 @@ import ZooKeeperTestKit
         #expect(counts == (end == nil ? [.missed: 2, .paused: 5] : [.missed: 3, .paused: 3]))
     }
 
+    @Test(arguments: [false, true]) func periodThatWasDueBeforeAPauseRunsAfterIt(restartsTwice: Bool) async throws {
+        try await job.run(until: january(5, 1, 1))
+        job.clock.now = january(5, 3)
+        try await job.ensemble.with { client in
+            try await control(client).pause(reason: "deployment")
+            if restartsTwice { try await job.run(until: january(5, 3, 1)) }
+            try await job.operate { _ in
+                #expect(job.periods.all == [])
+                try await control(client).resume()
+                try await waitUntil(within: .seconds(30)) { job.periods.all == [january(5, 2)] }
+            }
+        }
+        #expect(await job.lines(containing: "skipped a period") == [])
+    }
+
+    /// A period runs if it was not due during a pause, and an instance is running at some time of it outside a pause.
+    @Test(arguments: RandomSeeds.of("PAUSE", count: TestSelection.size(40, quick: 3)))
+    func restartsAndPausesNeitherRepeatNorDropAPeriod(seed: UInt64) async throws {
+        var random = SeededGenerator(seed: seed)
+        let hourly = JobSchedule.every(.seconds(3600))
+        var expected: [Date] = []
+        var awaited: Date?
+        var isPaused = false
+        job.clock.now += 1
+        var instance: JobFixture.Instance? = try await job.start(on: hourly)
+        try await job.clock.advance(to: job.clock.now)
+        try await job.ensemble.with { client in
+            for _ in 0..<80 {
+                let (start, end) = (job.clock.now, job.clock.now + 60 * Double(Int.random(in: 6..<40, using: &random)))
+                let latest = Date(timeIntervalSince1970: (end.timeIntervalSince1970 / 3600).rounded(.down) * 3600)
+                if latest > start { awaited = isPaused ? nil : latest }
+                if instance == nil { job.clock.now = end } else { try await job.clock.advance(to: end) }
+                if instance != nil, !isPaused, let period = awaited.take() { expected.append(period) }
+                if Bool.random(using: &random) {
+                    isPaused.toggle()
+                    try await isPaused ? control(client).pause(reason: "") : control(client).resume()
+                } else if let running = instance.take() {
+                    try await running.stop()
+                } else {
+                    instance = try await job.start(on: hourly)
+                    try await job.clock.advance(to: end)
+                }
+                if instance != nil, !isPaused, let period = awaited.take() {
+                    expected.append(period)
+                    try await waitUntil(within: .seconds(30)) {
+                        let run = try await client.lastRun(ofJobAt: job.path)
+                        return run?.scheduledTime == period && run?.outcome == .succeeded
+                    }
+                }
+                try #require(job.periods.all == expected, "PAUSE_SEED=\(seed)")
+            }
+        }
+        try await instance?.stop()
+    }
+
     @Test func pausedJobWithShortPeriodsRarelyWritesItsControlZnode() async throws {
         try await job.operate(on: .every(.seconds(1))) { control in
             let start = job.clock.now

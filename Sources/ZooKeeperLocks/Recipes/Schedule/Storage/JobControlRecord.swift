@@ -20,12 +20,15 @@ struct JobControlRecord: JobData {
     }
 
     static let nodeName: String = ChildName.jobControl
+    private static let maximumEarlierPauses: Int = 9
 
     private var format = Self.currentFormat
     var timetable: JobTimetable?
     private(set) var pause: Pause?
     /// Version 0.4.0 drops this field whenever it writes the znode.
     private var pauseTimes: PauseTimes?
+    /// The pauses before that one, oldest first. Versions up to 2.0.0 drop this field whenever they write the znode.
+    private var earlierPauses: [PauseTimes]?
     /// The request that no instance has started yet.
     var request: JobRequest?
     /// The number of the latest request that has been started or rejected.
@@ -37,8 +40,11 @@ struct JobControlRecord: JobData {
         [timetable?.next, timetable?.delay, timetable?.since, request?.number, request?.scheduled, takenRequests]
     }
 
-    /// The times of the current pause, or else of the previous one, for instances that were busy or not running then.
+    /// The times of the current pause, or else of the previous one.
     var latestPause: PauseTimes? { pauseTimes ?? pause.map { PauseTimes(start: $0.owner.entered) } }
+
+    /// The times of the recent pauses, for instances that were busy or not running then.
+    var pauses: [PauseTimes] { (earlierPauses ?? []) + [latestPause].compactMap(\.self) }
 
     /// Returns whether the job has been paused or resumed since `earlier` was read.
     func hasChangedPause(since earlier: JobControlRecord) -> Bool {
@@ -50,10 +56,13 @@ struct JobControlRecord: JobData {
     func hasTakenRequest(since earlier: JobControlRecord) -> Bool { takenRequests > earlier.takenRequests }
 
     mutating func beginPause(_ new: Pause, at now: Int64) {
-        // Only one pause is stored. Extend the previous one if no instance has skipped its periods yet.
-        let hasUnskippedPeriod = timetable?.due.map { latestPause?.contains($0) == true } ?? false
-        let start = pause != nil || hasUnskippedPeriod ? latestPause?.start : nil
-        pauseTimes = PauseTimes(start: start ?? now)
+        if pause == nil {
+            if latestPause != nil { earlierPauses = pauses.suffix(Self.maximumEarlierPauses) }
+            pauseTimes = PauseTimes(start: now)
+        } else {
+            // The pause only gets another owner and reason.
+            pauseTimes = latestPause
+        }
         pause = new
     }
 
