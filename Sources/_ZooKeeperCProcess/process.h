@@ -16,7 +16,8 @@ static inline int cprocess_signal_on_parent_death(int signal) { return prctl(PR_
 extern char **environ;
 static inline char **cprocess_environment(void) { return environ; }
 
-// The system header declares this only under _GNU_SOURCE.
+// The system headers declare these only under _GNU_SOURCE.
+char *get_current_dir_name(void);
 int posix_spawn_file_actions_addtcsetpgrp_np(posix_spawn_file_actions_t *actions, int terminal);
 
 // Swift marks fork as unavailable, because it is unsafe in a multithreaded process.

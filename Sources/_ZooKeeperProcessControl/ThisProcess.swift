@@ -15,6 +15,14 @@ package enum ThisProcess {
     /// - Returns: Whether the call succeeded.
     package static func dieWithParent() -> Bool { cprocess_signal_on_parent_death(SIGKILL) == 0 }
 
+    /// The null-terminated path of the working directory, with the symbolic links through which a shell has entered it.
+    /// It is empty if the directory has been deleted.
+    package static var workingDirectory: [CChar] {
+        guard let path = get_current_dir_name() else { return [0] }
+        defer { free(path) }
+        return Array(UnsafeBufferPointer(start: path, count: strlen(path) + 1))
+    }
+
     /// Sets the name of the calling thread, truncated to 15 bytes. `ps` and `killall` use the name of the main thread.
     package static func setName(_ name: String) { cprocess_name_thread(name) }
 

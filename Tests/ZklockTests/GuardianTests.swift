@@ -23,7 +23,7 @@ import Testing
 
     @Test(arguments: [
         GuardianReport.started(pid: 12), .notStarted, .failed(2), .suspended(20), .stopping(overdue: true),
-        .stopping(overdue: false), .resigning, .terminalSignal(2), .killing, .unfinished(.interrupted(by: 15)),
+        .stopping(overdue: false), .resigning, .terminalSignal(2), .killing, .unfinished(15),
         .ended(status: 256, stopped: true, left: 3),
     ])
     func reportsRoundTripThroughTheSocket(report: GuardianReport) throws {

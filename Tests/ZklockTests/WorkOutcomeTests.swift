@@ -9,20 +9,21 @@ import Testing
         var work = WorkOutcome(stopSignal: SIGWINCH, enclosing: outer.variableValue, waitsForAll: true)
         work.received(signal)
         work.backgroundProcessExited(status: 0)
-        #expect(work.unfinished == .interrupted(by: signal))
+        #expect(work.stopRequest == signal)
     }
 
     @Test func stopSignalOfARunThatHasEndedIsIgnored() {
         #expect(WorkOutcome(enclosing: "\(pid_t.max) \(SIGHUP)").stopSignals == [SIGINT, SIGTERM])
     }
 
-    @Test(arguments: [SIGHUP, 129 << 8, 1 << 8], [false, true])
-    func failureOfAnotherProcessCountsOnlyIfItIsAwaited(status: Int32, waitsForAll: Bool) {
+    @Test(arguments: [SIGHUP, 129 << 8], [false, true])
+    func anotherProcessCountsOnlyIfItIsAwaitedAndAForwardedSignalKillsIt(status: Int32, waitsForAll: Bool) {
         var work = WorkOutcome(waitsForAll: waitsForAll)
-        work.received(SIGHUP)
-        work.backgroundProcessExited(status: 0)
-        #expect(work.unfinished == nil)
         work.backgroundProcessExited(status: status)
-        #expect(work.unfinished == (waitsForAll ? .backgroundProcessFailed(status: status) : nil))
+        work.received(SIGHUP)
+        for other in [0, 1 << 8, SIGTERM] { work.backgroundProcessExited(status: other) }
+        #expect(work.stopRequest == nil)
+        work.backgroundProcessExited(status: status)
+        #expect(work.stopRequest == (waitsForAll ? SIGHUP : nil))
     }
 }

@@ -73,6 +73,19 @@ extension Guardian {
         stop.begin(at: BootTime.now)
     }
 
+    /// Sends the stop signal to the processes that have not received it, and sets no kill deadline. A second signal could end
+    /// the cleanup that the first has started.
+    mutating func askRemainingProcessesToStop() {
+        guard let child else { return }
+        let remaining = processes.search()
+        if let unsignalled = processes.unsignalled(among: remaining) {
+            for entry in unsignalled { kill(entry.pid, stopSignal) }
+        } else {
+            Descendants.send(stopSignal, to: remaining, includingGroup: child)
+        }
+        Descendants.send(SIGCONT, to: remaining, includingGroup: child)
+    }
+
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.
     mutating func killAllAndExit() -> Never {
         guard hasCommand else { crashRelease.exit() }

@@ -167,7 +167,7 @@ struct Guardian {
     var hasCommand: Bool { child != nil }
     private var hasCommandExited: Bool { status != nil }
 
-    /// Forwards a signal to the command or, after its exit, to the processes that `--wait-for-all` waits for.
+    /// Forwards a signal to the command or, after its exit, to the processes that the guardian waits for.
     private mutating func forward(_ number: Int32) {
         if isAboutToStart {
             pendingSignals.append(number)
@@ -175,6 +175,7 @@ struct Guardian {
             work.received(number)
             // Remember the command's processes before its exit can make strays of them.
             if work.stopSignals.contains(number) { _ = processes.search() }
+            if number == stopSignal { processes.recordSignalToGroup() }
             kill(-child, number)
         } else if let child, isWaitingForDescendants, number != SIGTSTP {
             forwardToDescendants(number, includingGroup: child)
@@ -199,7 +200,7 @@ struct Guardian {
         // Continue as if the signal had killed the command, whose wait status would then be the signal's number.
         status = number
         endedWithTerminal = false
-        ended(number)
+        askRemainingProcessesToStop()
     }
 
     private mutating func startIfRequested() {
@@ -306,15 +307,20 @@ struct Guardian {
     /// Handles any processes that remain after the command has exited.
     private mutating func ended(_ status: Int32) {
         guard hasDescendants() else { return finish(status, left: 0) }
-        let wasKilled = WaitStatus(status).endedBy != nil
-        if wasKilled {
-            // The processes would otherwise keep working after the next holder has started.
-            stopAll()
-        } else if waitsForAll {
+        // This method runs again each time one of the remaining processes exits.
+        guard !isWaitingForDescendants else { return }
+        let fatalSignal = WaitStatus(status).endedBy
+        let wasKilled = fatalSignal != nil
+        let wasAskedToStop = work.stopRequest != nil || fatalSignal.map(work.stopSignals.contains) == true
+        if waitsForAll, !wasKilled {
             // This also applies after a request to stop, because the lock stays held until they have exited.
             beginWaitingForDescendants()
-        } else if work.stopRequest != nil {
-            // The request to stop applies to them too.
+        } else if wasAskedToStop {
+            // The request applies to them too, and gives them as much time as it gave the command.
+            askRemainingProcessesToStop()
+            beginWaitingForDescendants()
+        } else if wasKilled {
+            // The command has crashed, and its processes must not keep the next holder waiting.
             stopAll()
         } else {
             // The command has exited by itself, so assume that it has left them running on purpose.
@@ -323,8 +329,6 @@ struct Guardian {
     }
 
     private mutating func beginWaitingForDescendants() {
-        // This method runs again each time one of the remaining processes exits.
-        guard !isWaitingForDescendants else { return }
         isWaitingForDescendants = true
         // From now on, keyboard signals should go to zklock.
         takeTerminalBack()
@@ -338,10 +342,11 @@ struct Guardian {
         takeTerminalBack()
         // A command that was stopped or killed may not have restored the terminal's settings. A status above 128 is how
         // shells report termination by a signal.
-        if stop.hasBegun || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
+        let wasStopped = stop.hasBegun || work.stopRequest != nil
+        if wasStopped || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
         // Processes that the command has left on purpose must survive the guardian.
         killSwitch.take()?.remove()
-        if let unfinished = work.unfinished { notify(.unfinished(unfinished)) }
+        if let signal = work.stopRequest { notify(.unfinished(signal)) }
         notify(.ended(status: status, stopped: isLost, left: left, hadTerminal: endedWithTerminal))
         child = nil
         self.status = nil

@@ -64,10 +64,10 @@ enum GuardianReport: Hashable, Sendable, Codable {
     case stopping(overdue: Bool)
     /// The resign request arrived before the command had exited by itself.
     case resigning
-    /// The command has exited by itself, and the guardian is waiting for the processes that it started.
+    /// The command has exited, and the guardian is waiting for the processes that it started.
     case waitingForDescendants
-    /// The work may be unfinished, whatever status the next report has.
-    case unfinished(IncompleteWork)
+    /// This signal has asked the work to stop, so it may be unfinished whatever status the next report has.
+    case unfinished(Int32)
     /// The remaining processes are being killed.
     case killing
     /// The command has exited. This is the last report for that command.

@@ -1,4 +1,3 @@
-import FoundationEssentials
 import Glibc
 
 /// Resolves a program name to a file, following the rules of `execvp`.
@@ -16,18 +15,6 @@ enum ProgramFile {
             if code == EACCES || name.contains(slash) { worst = code }
         }
         return .failure(.init(code: worst))
-    }
-
-    /// Returns the program's path as it was written, and without symbolic links. A deployment may change only the second.
-    static func absolutePaths(of name: [CChar]) -> [String] {
-        let found = (try? find(name).get()) ?? name
-        let path = String(decoding: found.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
-        // Unlike the working directory, the shell's variable has its symbolic links.
-        let directory = Environment["PWD"] ?? FileManager.default.currentDirectoryPath
-        let written = path.hasPrefix("/") ? path : "\(directory)/\(path)"
-        let resolved = realpath(found, nil)
-        defer { free(resolved) }
-        return [written.replacing("/./", with: "/"), resolved.map { String(cString: $0) } ?? written]
     }
 
     private static let slash = CChar(UInt8(ascii: "/"))

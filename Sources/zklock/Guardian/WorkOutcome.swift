@@ -1,13 +1,5 @@
 import Glibc
 
-/// Why a command's work may be unfinished, even if the command exits with 0.
-enum IncompleteWork: Hashable, Sendable, Codable {
-    /// This signal has asked the work to stop.
-    case interrupted(by: Int32)
-    /// A process that `--wait-for-all` waited for has ended with this status from `waitpid`.
-    case backgroundProcessFailed(status: Int32)
-}
-
 /// Decides what the signals to a command, and the exits of its other processes, mean for its work.
 struct WorkOutcome: Hashable, Sendable {
     /// The environment variable in which an enclosing guardian lists its process ID, and then its stop signals.
@@ -16,8 +8,9 @@ struct WorkOutcome: Hashable, Sendable {
     /// The signals that ask the work to stop. Others often just make it reload its configuration or report its progress.
     let stopSignals: Set<Int32>
     private let waitsForAll: Bool
+    /// The first signal that has stopped the work or asked it to stop. The work is then unfinished, whatever its status.
     private(set) var stopRequest: Int32?
-    private var firstFailure: Int32?
+    private var receivedSignals: Set<Int32> = []
 
     /// - Parameter enclosing: The value of ``variable``.
     init(stopSignal: Int32 = SIGTERM, enclosing: String? = nil, waitsForAll: Bool = false) {
@@ -31,18 +24,16 @@ struct WorkOutcome: Hashable, Sendable {
     /// The value of ``variable`` for the command.
     var variableValue: String { ([getpid()] + stopSignals.sorted()).map(String.init).joined(separator: " ") }
 
-    /// A process that is asked to stop may exit with any status, so such a request always leaves the work unfinished.
-    var unfinished: IncompleteWork? {
-        stopRequest.map(IncompleteWork.interrupted) ?? firstFailure.map(IncompleteWork.backgroundProcessFailed)
-    }
-
     /// Records a signal that was sent to the work.
     mutating func received(_ signal: Int32) {
+        receivedSignals.insert(signal)
         if stopSignals.contains(signal) { stopRequest = stopRequest ?? signal }
     }
 
-    /// Records the exit of a process other than the command.
+    /// Records the exit of a process other than the command. It matters only if a signal that zklock has forwarded, such as
+    /// SIGHUP, has killed a process that `--wait-for-all` waits for.
     mutating func backgroundProcessExited(status: Int32) {
-        if waitsForAll, WaitStatus(status).exitCode != 0 { firstFailure = firstFailure ?? status }
+        let signal = WaitStatus(status).exitCode - 128
+        if waitsForAll, receivedSignals.contains(signal) { stopRequest = stopRequest ?? signal }
     }
 }

@@ -18,8 +18,8 @@ struct ElectCommand: ParsableCommand {
             elected again.
 
             If another client revokes the leadership (`zklock revoke`), the command receives SIGTERM. Once it has \
-            exited, zklock stops any processes that it left behind (or waits for them, with --wait-for-all) and \
-            rejoins the queue. Use --signal to send a different signal on both loss and revocation.
+            exited, zklock signals any processes that it left behind (unless you pass --wait-for-all), waits for them \
+            and rejoins the queue. Use --signal to send a different signal on both loss and revocation.
 
             If the command exits by itself, zklock leaves the election and exits with the command's status, and the \
             next candidate is elected. To rejoin automatically, let a service manager restart zklock (for example, \

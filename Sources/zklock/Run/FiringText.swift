@@ -7,9 +7,6 @@ import _ZooKeeperToolArguments
 struct FiringText {
     let firing: Firing
 
-    private static let sharedPathAdvice: String =
-        "and a path records only one job; give each job its own path, and pass a common lock to --also if they must not overlap"
-
     private var start: String { firing.period.times.lowerBound.timestamp }
     private var end: String { firing.period.times.upperBound.timestamp }
     private var retryAdvice: String {
@@ -34,17 +31,13 @@ struct FiringText {
         "received \(Self.describe(signal: signal)) before the command started for the period of \(start); \(retryAdvice)"
     }
 
-    func line(for work: IncompleteWork) -> String {
-        "\(Self.failure(for: work)), so the period of \(start) has not succeeded; \(retryAdvice)"
+    func line(forStop signal: Int32) -> String {
+        "\(Self.failure(forStop: signal)), so the period of \(start) has not succeeded; \(retryAdvice)"
     }
 
     /// The reason to store in the job's record.
-    static func failure(for work: IncompleteWork) -> String {
-        switch work {
-        case .interrupted(let signal): "the work may not have finished after \(describe(signal: signal))"
-        case .backgroundProcessFailed(let status):
-            "one of the command's background processes \(describe(WaitStatus(status)))"
-        }
+    static func failure(forStop signal: Int32) -> String {
+        "the work may not have finished after \(describe(signal: signal))"
     }
 
     /// Completes a message about a command that zklock has stopped or could not start.
@@ -76,12 +69,6 @@ struct FiringText {
         case .lockIsBusy:
             reason =
                 "\(conflict ?? "the lock was held"), and no process is known to be running the period of \(start); \(retryAdvice)"
-        case .otherJob(let name, let owner) where name == firing.command?.job.name:
-            reason =
-                "\(owner) ran '\(name)' from another folder or with other arguments, \(Self.sharedPathAdvice); if both are "
-                + "one job, give them the same --label"
-        case .otherJob(let name, let owner):
-            reason = "\(owner) ran another command, '\(name)', \(Self.sharedPathAdvice)"
         case .otherZone(let other, let time):
             reason =
                 "this machine's time zone disagrees with the job's record, in which a period of '\(other)' starts at "
@@ -92,6 +79,9 @@ struct FiringText {
 
     private func text(for doubt: Firing.Doubt) -> String {
         switch doubt {
+        case .otherCommand(let difference, let owner):
+            "\(owner) ran \(Self.describe(difference)); if that is another job, give each job its own path, and pass a "
+                + "common lock to --also if they must not overlap; if both are one job, give them the same --label"
         case .early(let lead):
             "zklock started \(lead.brief) before the period of \(end), so it counts for the previous one; if it was meant "
                 + "for the new period, correct the clocks and run it with --period \(end)"
@@ -102,6 +92,14 @@ struct FiringText {
             "the job can run twice, because it last ran with another schedule or time zone: a period of '\(other)' "
                 + "starts at \(time.timestamp), unlike this machine's '\(firing.period.schedule)'; use the same "
                 + "--once-per and --time-zone on all machines"
+        }
+    }
+
+    private static func describe(_ difference: JobIdentity.Difference) -> String {
+        switch difference {
+        case .program(let name): "another command, '\(name)'"
+        case .label: "with another --label"
+        case .argumentsOrDirectory: "this program with other arguments, or with another path or working directory"
         }
     }
 

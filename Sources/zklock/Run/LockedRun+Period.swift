@@ -25,7 +25,8 @@ extension LockedRun {
     }
 
     private func ending(ofMissedPeriod verdict: Firing.Verdict) -> RunOutcome {
-        verdict.isConflict ? RunOutcome(.failed) : .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
+        if case .otherZone = verdict { return RunOutcome(.failed) }
+        return .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
     }
 
     /// `--conflict-exit-code 0` assumes that the holder of the lock runs this period. This checks that in a separate task,
@@ -60,11 +61,11 @@ extension LockedRun {
     func reportUnfinishedPeriod() {
         guard let text = plan.firing.map({ FiringText(firing: $0) }), stopReason == nil else { return }
         // After a SIGINT to the background processes, the guardian reports that signal in place of the command's status.
-        let mayBeReplaced = unfinishedWork != nil && commandStatus?.endedBy == SIGINT
+        let mayBeReplaced = workStoppedBy != nil && commandStatus?.endedBy == SIGINT
         if let commandStatus, commandStatus.exitCode != 0, !mayBeReplaced {
             reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))")
-        } else if let unfinishedWork {
-            reporter.error("\(plan.path): \(text.line(for: unfinishedWork))")
+        } else if let workStoppedBy {
+            reporter.error("\(plan.path): \(text.line(forStop: workStoppedBy))")
         } else if commandStatus == nil, let interruption {
             reporter.error("\(plan.path): \(text.line(forInterruption: interruption))")
         }
@@ -98,13 +99,13 @@ extension LockedRun {
         if ending == .exit(0), !attempt.lease.isHeld {
             stopReason = "lost the lock before the completion could be recorded"
             // Unfinished work has already been reported.
-            let hasSucceeded = unfinishedWork == nil
+            let hasSucceeded = workStoppedBy == nil
             if hasSucceeded { reportMissingCompletion("the lock was lost") }
             ending = RunOutcome(.lost)
         }
         let failure: String? =
             switch ending {
-            case .exit(0): unfinishedWork.map(FiringText.failure(for:))
+            case .exit(0): workStoppedBy.map(FiringText.failure(forStop:))
             case .exit(let status): stopReason ?? "exit status \(status)"
             case .interrupted: stopReason ?? "interrupted by SIGINT"
             }

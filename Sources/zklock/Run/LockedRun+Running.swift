@@ -129,7 +129,7 @@ extension LockedRun {
         case .terminalSignal(let signal): handleTerminalSignal(signal)
         case .waitingForDescendants:
             reporter.detail("the command has exited; waiting for the processes that it started")
-        case .unfinished(let reason): unfinishedWork = reason
+        case .unfinished(let signal): workStoppedBy = signal
         case .killing: reporter.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):
             return handleCommandExit(WaitStatus(status), wasStopped: stopped, survivors: left, hadTerminal: hadTerminal)

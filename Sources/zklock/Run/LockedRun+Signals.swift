@@ -56,7 +56,7 @@ extension LockedRun {
     mutating func handleTerminalSignal(_ number: Int32) {
         guard requestsTermination(number) else { return }
         isInterruptedAtTerminal = true
-        unfinishedWork = .interrupted(by: number)
+        workStoppedBy = number
     }
 
     private func requestsTermination(_ number: Int32) -> Bool {

@@ -98,8 +98,8 @@ struct LockedRun {
     var stopReason: String?
     /// How the command has ended.
     var commandStatus: WaitStatus?
-    /// Why the period stays incomplete, even if the command has exited with 0.
-    var unfinishedWork: IncompleteWork?
+    /// The signal that leaves the period incomplete, even if the command has exited with 0.
+    var workStoppedBy: Int32?
 
     /// Whether the command has exited, and the lock is held only for `--hold-for`.
     var isHoldingAfterExit: Bool { pendingOutcome != nil }

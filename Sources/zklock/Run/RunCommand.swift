@@ -2,6 +2,7 @@ import ArgumentParser
 import FoundationEssentials
 import ZooKeeper
 import ZooKeeperLocks
+import _ZooKeeperProcessControl
 import _ZooKeeperToolArguments
 
 struct RunCommand: ParsableCommand {
@@ -25,7 +26,7 @@ struct RunCommand: ParsableCommand {
             processes are stopped before the lock is released.
 
             If another client revokes the lock (`zklock revoke`), the command's process group receives SIGTERM. The \
-            lock stays held until the command exits, however long that takes. Use --signal to send a different signal \
+            lock stays held until its processes exit, however long that takes. Use --signal to send a different signal \
             on both revocation and loss.
 
             With --once-per, zklock exits with 0 without running the command if the command has already succeeded, on \
@@ -34,8 +35,9 @@ struct RunCommand: ParsableCommand {
             command fails or is asked to stop, the next invocation runs it again. The command receives the start of the period in \
             ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock job` shows, stops and pauses the job. To repeat \
             a failed or stopped period by hand, name it with --period, which also overrides a pause. zklock prints \
-            nothing only if the period is complete, another process is running it, or the command succeeds. A path \
-            records one job, so give each job its own, and pass a common lock to --also if they must not overlap.
+            nothing only if the command succeeds, or the same command has completed the period or is running it. A \
+            path records one job, so give each job its own, and pass a common lock to --also if they must not overlap. \
+            If a job's arguments vary, give it a --label.
 
             Ctrl-C also stops the script that called zklock, unless the command handles the signal and exits normally.
 
@@ -47,7 +49,7 @@ struct RunCommand: ParsableCommand {
             Exit status: the command's own status (128 + n if signal n terminated it); 124 if the lock was not \
             acquired in time; 123 if the lock was lost while the command was running or before it could start, or if \
             --max-hold or `zklock job stop` stopped the command; 122 if --once-per skipped a period that has not \
-            succeeded and is not running; 125 if zklock itself failed, or if the job's record has another command or \
+            succeeded and is not running; 125 if zklock itself failed, or if the job's record has another \
             time zone; 126 if the command cannot be run; 127 if it is not found; 64 for a usage error.
 
             Examples:
@@ -272,10 +274,10 @@ struct RunCommand: ParsableCommand {
             at: try period?.time(in: schedule) ?? Int64(Date().timeIntervalSince1970 * 1000),
             requester: period.map { _ in Environment["SUDO_USER"] ?? ProcessInfo.processInfo.userName })
         // The parsed options contain only the name of the command.
-        let command = Array(ProcessArguments.text.drop { $0 != "--" }.dropFirst())
-        let label = plan.label
-        plan.firing?.command = Firing.Command(
-            command, programPaths: ProgramFile.absolutePaths(of: RawArguments.command.first ?? [0]), label: label)
+        let invocation = ([ThisProcess.workingDirectory] + RawArguments.command).joined().map(UInt8.init(bitPattern:))
+        let identity = JobIdentity(program: plan.program, invocation: invocation, isLabelled: options.label != nil)
+        let command = Firing.Command(identity, label: plan.label)
+        plan.firing?.command = command
         plan.skipExitCode = skipExitCode
         for path in also where !plan.paths.contains(path) { plan.otherPaths.append(path) }
         try options.execute(plan)

@@ -42,13 +42,14 @@ import ZooKeeperLocks
 
     @Test(arguments: [false, true])
     func messageAfterSIGINTNamesTheWorkerInsteadOfTheExitedCommand(followsSIGTERM: Bool) async throws {
+        // zklock turns the SIGINT into a SIGTERM, which ends the worker.
+        let setup = #"$SIG{TERM} = sub { print STDERR "got TERM\n"; exit if ++$count == \#(followsSIGTERM ? 2 : 1) }"#
         try await withZklock { zklock, _ in
             let ended = try await zklock.run(
-                Self.once + ["-v", "/x", "--"]
-                    + Self.command(setup: #"$SIG{TERM} = sub { print STDERR "got TERM\n" }"#),
+                Self.once + ["-v", "/x", "--"] + Self.command(setup: setup),
                 onError: [
                     "waiting for the processes": { kill($0, followsSIGTERM ? SIGTERM : SIGINT) },
-                    "got TERM": { kill($0, SIGINT) },
+                    "got TERM": { if followsSIGTERM { kill($0, SIGINT) } },
                 ])
             #expect(ended.error.contains("may not have finished"), "\(ended)")
             #expect(!ended.error.contains("was killed"), "\(ended)")
@@ -72,13 +73,14 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func periodRunsAgainAfterItsWorkerFailed() async throws {
+    @Test(arguments: ["exit 3", "exec sh -c 'kill $$'"])
+    func commandThatSucceedsCompletesThePeriodHoweverItsHelperEnds(ending: String) async throws {
         try await withZklock { zklock, client in
-            // The worker fails once it is an orphan, so that its status reaches zklock.
-            let script = "(while kill -0 $$ 2>/dev/null; do sleep 0.02; done; exit 3) &"
+            // The helper ends once it is an orphan, so that its status reaches zklock.
+            let script = "(while kill -0 $$ 2>/dev/null; do sleep 0.02; done; \(ending)) &"
             let ended = try await zklock.run(Self.once + ["/x", "--", "sh", "-c", script])
-            #expect(ended.error.contains("background processes exited with 3"))
-            try await expectRepeat(after: ended, zklock, client)
+            #expect(ended.status == 0 && ended.error == "", "\(ended)")
+            #expect(try await client.lastRun(ofJobAt: "/x")?.outcome == .succeeded)
         }
     }
 

@@ -60,32 +60,48 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func secondJobAtOnePathFails() async throws {
-        try await SharedServer.withRoot { configuration in
-            let zklock = try Zklock(configuration)
-            func run(_ period: String, _ label: String, _ command: String...) async throws -> Zklock.RunResult {
-                try await zklock.run(["run", "--once-per", period, "--label", label, "/x", "--"] + command)
-            }
-            for host in ["north", "south"] { #expect(try await run("18000d", host, "echo", "backup").error == "") }
-            expectOneLine(try await run("18000d", "echo", "echo", "vacuum"), status: 125, "other arguments", "--also")
-            let longer = try await run("36500d", "north", "true")
-            expectOneLine(longer, status: 125, "another command, 'echo'", "its own path")
-            #expect(!longer.error.contains("twice"))
+    @Test(
+        arguments: [
+            ("-- echo db1:5432", "-- echo db2:5432", "other arguments"),
+            ("-- echo 2027-01-05", "-- echo 2027-01-06", "other arguments"),
+            ("-- echo backup", "-- true", "another command, 'echo'"),
+            ("--label backup -- echo", "--label vacuum -- echo", "another --label"),
+            ("--label echo -- echo 1", "-- echo 2", "other arguments"),
+            ("--label echo -- echo 1", "--label echo -- true", nil), ("-- echo 1", "--label echo -- echo 2", nil),
+            ("--label backup -- echo 1", "-- echo 1", nil),
+        ] as [(String, String, String?)])
+    func anotherCommandsPeriodIsReportedWithoutFailing(first: String, second: String, cause: String?) async throws {
+        try await withZklock { zklock, _ in
+            let line = "run --once-per 18000d /x".split(separator: " ").map(String.init)
+            _ = try await zklock.run(line + first.split(separator: " ").map(String.init))
+            let ended = try await zklock.run(line + second.split(separator: " ").map(String.init))
+            #expect(ended.status == 0 && ended.output == "", "\(ended)")
+            guard let cause else { return #expect(ended.error == "") }
+            expectOneLine(ended, status: 0, cause, "its own path", "--also", "the same --label")
         }
     }
 
-    @Test func programIsRecognizedUnderEachOfItsPaths() async throws {
+    @Test func anotherCommandsRunIsReportedWithoutFailing() async throws {
+        try await withZklock { zklock, _ in
+            _ = try await zklock.run(Self.line + Self.hang) { pid in
+                defer { kill(pid, SIGTERM) }
+                let ended = try await zklock.runRetryingConnection(Self.line + ["true"])
+                expectOneLine(ended, status: 0, "is running the period", "another command, 'sh'")
+            }
+        }
+    }
+
+    @Test func workingDirectoryIsComparedAsTheShellEnteredIt() async throws {
         try await withZklock { zklock, _ in
             try await withDirectory { directory in
                 let script = """
-                    cd '\(directory)' && mkdir blue green other && ln -s blue current
-                    for folder in blue green other; do printf '#!/bin/sh\\n' >$folder/report && chmod +x $folder/report; done
-                    run() { "$ZKLOCK" run --once-per 18000d /x -- "$1"; echo $?; }
-                    (cd current && run ./report); PATH=$PWD/blue:$PATH run report; run other/../blue/report
-                    ln -sfn green current; run "$PWD/current/report"; run other/report
+                    cd '\(directory)' && mkdir blue green && ln -s blue current
+                    run() (cd "$1" && $2 "$ZKLOCK" run --once-per 18000d /x -- echo ran 2>&1 | wc -l)
+                    run current; run current; ln -sfn green current; run current
+                    run green; run blue "env PWD=$PWD/current"
                     """
                 let ended = try await Shell.run("sh", script, zklock)
-                #expect(ended.output == "0\n0\n0\n0\n125\n")
+                #expect(ended.output == "1\n0\n0\n1\n1\n")
             }
         }
     }

@@ -55,15 +55,37 @@ import ZooKeeperLocks
         if isAlive { kill(worker, SIGKILL) }
     }
 
-    @Test(arguments: [Cause.signal, .revocation]) func workerDoesNotOutliveAStoppedScript(cause: Cause) async throws {
+    /// The worker saves in a child process, which a second stop signal would kill, and for longer than `--kill-after`.
+    @Test(arguments: [Cause.signal, .revocation], ["trap 'exit 1' TERM;", "", "setsid"])
+    func workerThatWasAskedToStopSavesUnderTheLock(cause: Cause, prefix: String) async throws {
+        let worker = #"""
+            $SIG{TERM} = sub { $stop = 1 }; $| = 1; print "ready\n"; select undef, undef, undef, 0.001 until $stop;
+            system("sleep", "1") or exec $ARGV[0], "ls", "/x"
+            """#
         try await withZklock { zklock, _ in
+            let script = ["sh", "-c", #"\#(prefix) perl -e "$0" "$1" & wait"#, worker, zklock.path]
+            let ended = try await zklock.run(["run", "--kill-after", "100ms", "--label", "saver", "/x", "--"] + script)
+            {
+                if cause == .signal { kill($0, SIGTERM) } else { try await zklock.check("revoke /x") }
+            }
+            #expect(ended.output.contains("saver"), "\(ended)")
+            #expect(ended.status == (prefix.hasPrefix("trap") ? 1 : 143))
+        }
+    }
+
+    @Test(arguments: [false, true]) func workerThatIgnoresARevocationIsKilledByALossOrMaxHold(isLost: Bool) async throws
+    {
+        try await withZklock { zklock, client in
             try await withDirectory { directory in
-                let ended = try await zklock.run(
-                    ["run", "--kill-after", "100ms", "/x", "--"] + Self.script(in: directory)
-                ) {
-                    if cause == .signal { kill($0, SIGTERM) } else { try await zklock.check("revoke /x") }
+                let options = ["run", "-v", "--kill-after", "100ms"] + (isLost ? [] : ["--max-hold", "3s"])
+                let breakLock: Zklock.Reaction = { _ in
+                    try await client.delete(try #require(try await client.queue(of: "/x").holder?.node))
                 }
-                #expect(ended.status == 1)
+                let ended = try await zklock.run(
+                    options + ["/x", "--"] + Self.script(in: directory),
+                    onOutput: ["ready": { _ in _ = try await client.lock("/x").revoke(reason: "") }],
+                    onError: isLost ? ["waiting for the processes": breakLock] : [:])
+                #expect(ended.status == 123, "\(ended)")
                 try expectNoWorker(in: directory)
             }
         }
@@ -80,7 +102,8 @@ import ZooKeeperLocks
                     defer { kill(holder, SIGKILL) }
                     let unshare = try Zklock.guardian(of: Zklock.guardian(of: holder))
                     let enter = ["nsenter", "--pid=/proc/\(unshare)/ns/pid_for_children"]
-                    let arguments = ["run", "--kill-after", "100ms", "/x", "--"] + enter + Self.script(in: directory)
+                    let run = ["run", "--kill-after", "100ms", "--max-hold", "3s", "/x", "--"]
+                    let arguments = run + enter + Self.script(in: directory)
                     _ = try await zklock.run(arguments) { kill($0, signal) }
                     // The guardian of a killed zklock needs a moment, during which the session keeps the lock.
                     if signal == SIGKILL { _ = try await StubbornCommand.waitForExit([Self.worker(in: directory)]) }

@@ -24,11 +24,13 @@ import ZooKeeperLocks
                 let script = """
                     cd '\(directory)'
                     [ -e helper ] && { kill -0 $(cat helper) && echo alive || echo gone; exit 3; }
-                    trap '' TERM
-                    while [ -d '\(directory)' ]; do sleep 0.02; done > /dev/null 2>&1 &
-                    echo $! > helper
                     trap 'exit 0' TERM
-                    echo ready
+                    (
+                        trap 'sleep 0.5; exit' TERM
+                        echo $BASHPID > helper
+                        echo ready
+                        while [ -d '\(directory)' ]; do sleep 0.02; done
+                    ) &
                     while :; do sleep 0.02; done
                     """
                 let ended = try await zklock.run(["elect", "--kill-after", "100ms", "/x", "--", "bash", "-c", script]) {

@@ -45,25 +45,17 @@ package struct Firing: Hashable, Sendable {
         case blocked(by: JobRun, isRepeat: Bool)
         /// The lock was held, but no attempt is in progress. This also holds briefly before a holder records its attempt.
         case lockIsBusy
-        /// The firing would be skipped because of the attempt of another command, which has this name.
-        case otherJob(String, Owner)
         /// The machine's time zone gives other periods than the job last had, one of which starts at `start`.
         case otherZone(schedule: String, start: Int64)
 
         /// Whether the period needs no run from this firing.
         package var isSatisfied: Bool { self == .complete || self == .running }
-
-        /// Whether the firing conflicts with the job's record, so that a user has to correct it.
-        package var isConflict: Bool {
-            switch self {
-            case .otherJob, .otherZone: true
-            default: false
-            }
-        }
     }
 
-    /// A reason to suspect that the firing was meant for another period than its own.
+    /// A reason to suspect that the firing was meant for another period or another job.
     package enum Doubt: Hashable, Sendable {
+        /// The attempt that keeps this firing from running had another command.
+        case otherCommand(JobIdentity.Difference, Owner)
         /// The next period starts this soon, so the scheduler's clock may be ahead of this machine's.
         case early(by: Duration)
         /// The scheduler's time zone gives other periods.
@@ -81,11 +73,11 @@ package struct Firing: Hashable, Sendable {
     }
 
     package struct Command: Hashable, Sendable {
-        package let job: JobIdentity
+        let job: JobIdentity
         var runner: Owner
 
-        package init(_ command: [String], programPaths: [String], label: String?) {
-            job = JobIdentity(command: command, programPaths: programPaths)
+        package init(_ job: JobIdentity, label: String?) {
+            self.job = job
             runner = .current(label: label)
         }
     }
@@ -115,9 +107,9 @@ package struct Firing: Hashable, Sendable {
     func outcome(in state: JobState?, lock: LockState) -> Outcome {
         let verdict = state.flatMap { self.verdict(in: $0, lock: lock) } ?? (lock == .unopposed ? .run : .lockIsBusy)
         let otherSchedule = state.flatMap(otherSchedule)
-        let conflict = state.flatMap { otherJob(in: $0, causing: verdict) } ?? otherSchedule.flatMap(otherZone)
-        if let conflict { return Outcome(verdict: conflict) }
-        let doubts = [earliness, schedulerZone.map(Doubt.schedulerZone), otherSchedule]
+        if let conflict = otherSchedule.flatMap(otherZone) { return Outcome(verdict: conflict) }
+        let otherCommand = state.flatMap { self.otherCommand(in: $0, causing: verdict) }
+        let doubts = [otherCommand, earliness, schedulerZone.map(Doubt.schedulerZone), otherSchedule]
         return Outcome(verdict: verdict, doubts: doubts.compactMap(\.self))
     }
 
@@ -159,17 +151,17 @@ package struct Firing: Hashable, Sendable {
         return .overtaken(by: record.scheduled, warning: record.warning(ifAheadOf: own))
     }
 
-    /// Returns a conflict if the attempt that causes `verdict` ran another command, which suggests that two different
+    /// Returns a doubt if the attempt that causes `verdict` ran another command, which suggests that two different
     /// jobs use the same path.
-    private func otherJob(in state: JobState, causing verdict: Verdict) -> Verdict? {
+    private func otherCommand(in state: JobState, causing verdict: Verdict) -> Doubt? {
         let cause: JobRecord? =
             switch verdict {
             case .complete: state.attempts.last { $0.outcome == .succeeded && period.times.contains($0.scheduled) }
             case .running, .blocked, .overtaken: state.attempts.last
-            case .run, .paused, .stopped, .lockIsBusy, .otherJob, .otherZone: nil
+            case .run, .paused, .stopped, .lockIsBusy, .otherZone: nil
             }
         guard let command, let cause else { return nil }
-        return command.job.otherJob(in: cause, for: command.runner).map { .otherJob($0.name, cause.owner) }
+        return command.job.difference(from: cause, for: command.runner).map { .otherCommand($0, cause.owner) }
     }
 
     private var earliness: Doubt? {

@@ -5,17 +5,21 @@ import ZooKeeper
 
 extension RestoredFixture {
     /// This makes the calls of `zklock run --once-per`, because no public interface compares commands.
+    private func doubts(at path: String, command: String, label: String? = nil) async throws -> [Firing.Doubt] {
+        let run = try #require(try await status(path).runs.first)
+        let ledger = try JobLedger(NodePath(path), client: client, label: label, acl: [.open])
+        var firing = Firing(ExternalPeriod(every: .seconds(3600), containing: run.scheduledTime.milliseconds))
+        let identity = JobIdentity(program: "report", invocation: command.utf8, isLabelled: label != nil)
+        firing.command = Firing.Command(identity, label: label)
+        firing.command?.runner.host = run.owner.host
+        let outcome = try await ledger.outcome(of: firing)
+        #expect(outcome.verdict == .complete)
+        return outcome.doubts
+    }
+
+    /// These checksums ignored parts of the command, so they are not compared.
     func checkCommandLine() async throws {
         try znode("/jobs")
-        let run = try #require(try await status("/jobs/command").runs.first)
-        let ledger = try JobLedger(NodePath("/jobs/command"), client: client, label: "report", acl: [.open])
-        for (address, isSameJob) in [("10.0.0.1", true), ("10.0.0.2", false)] {
-            var firing = Firing(ExternalPeriod(every: .seconds(3600), containing: run.scheduledTime.milliseconds))
-            firing.command = Firing.Command(
-                ["report", "--day=2020-01-02", address, "/tmp/tmp.Cd"], programPaths: ["/srv/report"], label: "report")
-            firing.command?.runner = run.owner
-            let verdict = try await ledger.outcome(of: firing).verdict
-            #expect(verdict == (isSameJob ? .complete : .otherJob("report", run.owner)))
-        }
+        #expect(try await doubts(at: "/jobs/command", command: "report 10.0.0.2") == [])
     }
 }

@@ -1,33 +1,45 @@
 import ZooKeeper
 
-/// Identifies the command of an attempt, so that a second job at one path fails instead of being skipped.
+/// Describes the command of an attempt, so that zklock can report that another command has taken a period. It never decides
+/// whether a command runs.
 package struct JobIdentity: Hashable, Sendable, Codable {
-    /// The name of the command. An application of 0.8.0 stores its source file here.
-    package let name: String
-    /// The checksum of versions up to 1.0.2, which now only shows that the attempt ran a command.
-    private var arguments: UInt16?
-    /// A checksum of the ``StableCommand`` for each path of the program. They are too short to reveal a secret in the arguments.
-    private let lines: [UInt16]?
-
-    /// - Parameter programPaths: The absolute paths that lead to the program, such as one with symbolic links and one without.
-    package init(command: [String], programPaths: [String]) {
-        name = String(command.first?.split(separator: "/").last ?? "").prefix(scalars: 128)
-        let arguments = StableCommand.text(ofArguments: command.dropFirst())
-        lines = programPaths.map { path in
-            "\(StableCommand.text(ofProgram: path)) \(arguments)".utf8.reduce(0 as UInt16) { $0 &* 257 &+ UInt16($1) }
-        }
+    /// How the commands of two invocations differ.
+    package enum Difference: Hashable, Sendable {
+        /// The other invocation ran the program of this name.
+        case program(String)
+        case label
+        case argumentsOrDirectory
     }
 
-    /// Returns the identity in `attempt` if that ran other work than `runner` does with this identity.
-    func otherJob(in attempt: JobRecord, for runner: Owner) -> JobIdentity? {
+    /// The name of the program. An application of 0.8.0 stores its source file here.
+    private let name: String
+    /// A checksum of the working directory and the command. Versions up to 2.0.0 store others, which are not comparable.
+    private let checksum: UInt16?
+    /// Whether the user has specified the label of the attempt's owner.
+    private let isLabelled: Bool?
+
+    /// - Parameter invocation: The bytes of the working directory and of each word of the command, each followed by a zero.
+    package init(program: String, invocation: some Sequence<UInt8>, isLabelled: Bool) {
+        name = String(program.split(separator: "/").last ?? "").prefix(scalars: 128)
+        // The remainder has no hidden state. It therefore reveals at most 16 bits about a secret in the arguments, however
+        // many checksums with other dates are recorded.
+        let prime: Int = 65_521
+        checksum = UInt16(invocation.reduce(0) { ($0 * 257 + Int($1)) % prime })
+        self.isLabelled = isLabelled
+    }
+
+    /// Returns how the command of `attempt` differs from this one, which `runner` would run.
+    func difference(from attempt: JobRecord, for runner: Owner) -> Difference? {
         // An application and a command may share a job.
-        guard let other = attempt.job, other.lines != nil || other.arguments != nil else { return nil }
-        guard StableCommand.text(ofProgram: other.name) == StableCommand.text(ofProgram: name) else { return other }
-        // One job can have other arguments on each machine. A common label allows that on one machine too.
-        let hasCommonLabel = runner.label != name && runner.label != runner.host && runner.label == attempt.owner.label
-        guard runner.host == attempt.owner.host, !hasCommonLabel, let lines, let otherLines = other.lines else {
-            return nil
+        guard let other = attempt.job, other.checksum != nil else { return nil }
+        if isLabelled == true {
+            // A label that has just been added takes effect in the current period.
+            guard other.isLabelled == true, attempt.owner.label != runner.label else { return nil }
         }
-        return lines.contains(where: otherLines.contains) ? nil : other
+        guard other.name == name else { return .program(other.name) }
+        // One job can have other arguments and another label on each machine.
+        guard attempt.owner.host == runner.host else { return nil }
+        if isLabelled == true { return .label }
+        return other.checksum == checksum ? nil : .argumentsOrDirectory
     }
 }
