@@ -14,6 +14,7 @@ enum StoredFormat: String, CaseIterable {
     case markedContainers = "afdee026"
     case unstoredResults = "67a7b548"
     case linksAndCommandLines = "ff1698bf"
+    case exactCommandsAndEarlierPauses = "72612d0d"
 
     /// Checks everything that the commit's scenario has stored.
     func check(_ stored: RestoredFixture) async throws {
@@ -75,6 +76,9 @@ enum StoredFormat: String, CaseIterable {
         case .linksAndCommandLines:
             try await stored.checkLinkedQueues()
             try await stored.checkCommandLine()
+        case .exactCommandsAndEarlierPauses:
+            try await stored.checkExactCommands()
+            try await stored.checkEarlierPause()
         }
     }
 }

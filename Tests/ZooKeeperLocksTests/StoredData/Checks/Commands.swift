@@ -22,4 +22,13 @@ extension RestoredFixture {
         try znode("/jobs")
         #expect(try await doubts(at: "/jobs/command", command: "report 10.0.0.2") == [])
     }
+
+    func checkExactCommands() async throws {
+        try znode("/jobs")
+        #expect(try await doubts(at: "/jobs/exact", command: "report db1:5432") == [])
+        #expect(try await doubts(at: "/jobs/exact", command: "report db2:5432").count == 1)
+        #expect(try await doubts(at: "/jobs/exact", command: "report db2:5432", label: "other") == [])
+        #expect(try await doubts(at: "/jobs/labelled", command: "report db2:5432", label: "monthly") == [])
+        #expect(try await doubts(at: "/jobs/labelled", command: "report db1:5432", label: "other").count == 1)
+    }
 }

@@ -63,6 +63,15 @@ extension RestoredFixture {
         #expect(log.all.contains { $0.contains("it is paused") && $0.contains("T01:00:00Z") })
     }
 
+    func checkEarlierPause() async throws {
+        let path = "/jobs/paused-twice"
+        #expect(try await status(path).pause == nil)
+        // The pauses lasted from 00:30 to 01:30, and from 02:10 to 02:20.
+        let log = Recorder<String>()
+        #expect(try await runInstance(path, during: time(2, 30)...time(2, 40), log: log) == [time(2)])
+        #expect(log.all.contains { $0.contains("it is paused") && $0.contains("T01:00:00Z") })
+    }
+
     func checkJitter() async throws {
         let path = "/jobs/jitter"
         #expect(try await status(path).nextScheduledTime == time(2))
