@@ -103,6 +103,8 @@ import Testing
                     try #require(day.times.lowerBound == midnight, "\(name)")
                 }
             }
+            setenv("TZ", "", 1)
+            try #require(SystemTimeZone.clock(of: nil).offset(at: midnight) == 0)
         }
     }
 

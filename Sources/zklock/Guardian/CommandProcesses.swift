@@ -7,10 +7,9 @@ import Glibc
 struct CommandProcesses {
     /// `nil` once the group has been found empty, because its ID can then be reused.
     private var group: pid_t?
-    /// The result of the latest search, with each process's group.
-    private var known: [ProcessTree.Identity: pid_t] = [:]
-    /// The processes that existed when the group was first sent the stop signal, and whether each was in that group.
-    private var hasStopSignal: [ProcessTree.Identity: Bool]?
+    private var known: Set<ProcessTree.Identity> = []
+    /// The processes that have received a request to stop. A second signal could end the cleanup that the first has started.
+    private var asked: Set<ProcessTree.Identity> = []
 
     init(group: pid_t? = nil) { self.group = group }
 
@@ -18,26 +17,31 @@ struct CommandProcesses {
     mutating func search() -> [ProcessTree.Entry] {
         forgetEmptyGroup()
         let tree = ProcessTree.current()
-        let found = tree.descendants(of: getpid()) { $0.group == group || known[$0.identity] != nil }
-        known = Dictionary(found.map { ($0.identity, $0.group) }) { first, _ in first }
+        let found = tree.descendants(of: getpid()) { $0.group == group || known.contains($0.identity) }
+        known = Set(found.map(\.identity))
         return found
     }
 
-    /// Records that the group, as the latest search found it, is sent the stop signal.
-    mutating func recordSignalToGroup() {
-        hasStopSignal = hasStopSignal ?? known.mapValues { $0 == group }
+    /// Records that `signal` asks these processes to stop. A shell's background processes ignore SIGINT and SIGQUIT.
+    mutating func recordRequest(by signal: Int32, to entries: [ProcessTree.Entry]) {
+        asked.formUnion(entries.filter { !$0.ignores(signal) }.map(\.identity))
     }
 
-    /// Omits the processes that have received the stop signal, and those that they have started since.
-    ///
-    /// - Returns: `nil` if the group has not been sent that signal.
-    func unsignalled(among entries: [ProcessTree.Entry]) -> [ProcessTree.Entry]? {
-        guard let hasStopSignal else { return nil }
-        var stopping: Set<pid_t> = []
-        for entry in entries where hasStopSignal[entry.identity] ?? stopping.contains(entry.parent) {
-            stopping.insert(entry.pid)
+    /// Asks each orphan to stop, once, together with its descendants in the same process group. Any other process is the
+    /// concern of its parent, as it is while the command runs.
+    mutating func askOrphansToStop(by signal: Int32) {
+        let entries = search()
+        let visible = Set(entries.map(\.pid))
+        var askedGroups: [pid_t: pid_t] = [:]
+        for entry in entries where !visible.contains(entry.parent) || askedGroups[entry.parent] == entry.group {
+            guard asked.insert(entry.identity).inserted else { continue }
+            askedGroups[entry.pid] = entry.group
+            kill(entry.pid, entry.ignores(signal) ? SIGTERM : signal)
         }
-        return entries.filter { !stopping.contains($0.pid) }
+        // `hidepid` hides some processes, but not that they are the guardian's children.
+        for child in ProcessTree.ownChildren ?? [] where !visible.contains(child) {
+            if asked.insert(.init(pid: child)).inserted { kill(child, signal) }
+        }
     }
 
     /// Returns whether a search finds any process. This avoids reading `/proc` if there can be no stray.

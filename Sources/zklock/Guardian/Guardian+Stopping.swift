@@ -10,6 +10,8 @@ struct StopPlan: Hashable, Sendable {
     private(set) var killDue: Int64?
     /// When to stop retrying processes that cannot be killed. This is `nil` until the first kill.
     var killEnd: Int64?
+    /// When to name the processes that outlive a command which was asked to stop. This is `nil` until they are asked too.
+    var reminderDue: Int64?
 
     init() {}
 
@@ -73,17 +75,17 @@ extension Guardian {
         stop.begin(at: BootTime.now)
     }
 
-    /// Sends the stop signal to the processes that have not received it, and sets no kill deadline. A second signal could end
-    /// the cleanup that the first has started.
+    /// Passes a request to stop on to the processes that outlive the command, and sets no kill deadline.
     mutating func askRemainingProcessesToStop() {
-        guard let child else { return }
-        let remaining = processes.search()
-        if let unsignalled = processes.unsignalled(among: remaining) {
-            for entry in unsignalled { kill(entry.pid, stopSignal) }
-        } else {
-            Descendants.send(stopSignal, to: remaining, includingGroup: child)
+        processes.askOrphansToStop(by: stopSignal)
+        if stop.reminderDue == nil, let child {
+            // A suspended process cannot handle the signal until it is resumed.
+            Descendants.send(SIGCONT, to: processes.search(), includingGroup: child)
+            stop.reminderDue = BootTime.now + stop.killAfter
         }
-        Descendants.send(SIGCONT, to: remaining, includingGroup: child)
+        guard let due = stop.reminderDue, due <= BootTime.now else { return }
+        stop.reminderDue = .max
+        notify(.slowToStop(processes.search().prefix(10).map(\.pid)))
     }
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.

@@ -37,7 +37,6 @@ struct Guardian {
     var status: Int32?
     var stop = StopPlan()
     private(set) var stopSignal = SIGTERM
-    private var waitsForAll = false
     /// Whether the command has exited and the guardian is waiting for its remaining processes.
     private var isWaitingForDescendants = false
     private var work: WorkOutcome = WorkOutcome()
@@ -173,9 +172,11 @@ struct Guardian {
             pendingSignals.append(number)
         } else if let child, !hasCommandExited {
             work.received(number)
-            // Remember the command's processes before its exit can make strays of them.
-            if work.stopSignals.contains(number) { _ = processes.search() }
-            if number == stopSignal { processes.recordSignalToGroup() }
+            if work.stopSignals.contains(number) {
+                // The search also remembers the command's processes before its exit can make strays of them.
+                let group = processes.search().filter { $0.group == child }
+                processes.recordRequest(by: number, to: group)
+            }
             kill(-child, number)
         } else if let child, isWaitingForDescendants, number != SIGTSTP {
             forwardToDescendants(number, includingGroup: child)
@@ -192,7 +193,9 @@ struct Guardian {
     }
 
     private mutating func forwardToDescendants(_ number: Int32, includingGroup group: pid_t) {
-        let wasSent = Descendants.send(number, to: processes.search(), includingGroup: group)
+        let remaining = processes.search()
+        if work.stopSignals.contains(number) { processes.recordRequest(by: number, to: remaining) }
+        let wasSent = Descendants.send(number, to: remaining, includingGroup: group)
         if wasSent { work.received(number) }
         // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants to stop
         // them too.
@@ -200,7 +203,7 @@ struct Guardian {
         // Continue as if the signal had killed the command, whose wait status would then be the signal's number.
         status = number
         endedWithTerminal = false
-        askRemainingProcessesToStop()
+        ended(number)
     }
 
     private mutating func startIfRequested() {
@@ -226,8 +229,7 @@ struct Guardian {
         // From now on, a crash of zklock releases the lock early only with `--release-after-crash`.
         crashRelease.hasStartedCommand = true
         stopSignal = start.stopSignal
-        waitsForAll = start.waitsForAll
-        work = WorkOutcome(stopSignal: stopSignal, enclosing: enclosingStopSignals, waitsForAll: waitsForAll)
+        work = WorkOutcome(stopSignal: stopSignal, enclosing: enclosingStopSignals, waitsForAll: start.waitsForAll)
         setenv(WorkOutcome.variable, work.variableValue, 1)
         setenv("ZKLOCK_PATH", start.path, 1)
         // This evaluates `NestedLock.all` while the environment still has the values set by the enclosing zklock.
@@ -273,7 +275,7 @@ struct Guardian {
             let pid = waitpid(-1, &status, WNOHANG | WUNTRACED)
             guard pid > 0 else { return }
             if let signal = WaitStatus(status).suspendedBy {
-                if pid == child { suspended(by: signal) }
+                if pid == child { suspended(by: signal) } else if stop.reminderDue != nil { resumeStoppingGroup() }
                 continue
             }
             switch pid {
@@ -304,15 +306,20 @@ struct Guardian {
         notify(.suspended(signal))
     }
 
+    /// A process that is stopping may need the terminal to restore its settings, and Ctrl-Z must not leave it suspended.
+    private func resumeStoppingGroup() {
+        guard let child, let terminal else { return }
+        if terminal.isJobInForeground { terminal.give(to: child) }
+        if terminal.group == child { kill(-child, SIGCONT) }
+    }
+
     /// Handles any processes that remain after the command has exited.
     private mutating func ended(_ status: Int32) {
         guard hasDescendants() else { return finish(status, left: 0) }
-        // This method runs again each time one of the remaining processes exits.
-        guard !isWaitingForDescendants else { return }
         let fatalSignal = WaitStatus(status).endedBy
         let wasKilled = fatalSignal != nil
         let wasAskedToStop = work.stopRequest != nil || fatalSignal.map(work.stopSignals.contains) == true
-        if waitsForAll, !wasKilled {
+        if work.waitsForAll, !wasKilled {
             // This also applies after a request to stop, because the lock stays held until they have exited.
             beginWaitingForDescendants()
         } else if wasAskedToStop {
@@ -329,6 +336,8 @@ struct Guardian {
     }
 
     private mutating func beginWaitingForDescendants() {
+        // This method runs again each time one of the remaining processes exits.
+        guard !isWaitingForDescendants else { return }
         isWaitingForDescendants = true
         // From now on, keyboard signals should go to zklock.
         takeTerminalBack()
@@ -342,8 +351,7 @@ struct Guardian {
         takeTerminalBack()
         // A command that was stopped or killed may not have restored the terminal's settings. A status above 128 is how
         // shells report termination by a signal.
-        let wasStopped = stop.hasBegun || work.stopRequest != nil
-        if wasStopped || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
+        if stop.hasBegun || work.stopRequest != nil || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
         // Processes that the command has left on purpose must survive the guardian.
         killSwitch.take()?.remove()
         if let signal = work.stopRequest { notify(.unfinished(signal)) }

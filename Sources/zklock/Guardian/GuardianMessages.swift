@@ -66,6 +66,8 @@ enum GuardianReport: Hashable, Sendable, Codable {
     case resigning
     /// The command has exited, and the guardian is waiting for the processes that it started.
     case waitingForDescendants
+    /// These are some of the processes that are still running, although they were asked to stop.
+    case slowToStop([Int32])
     /// This signal has asked the work to stop, so it may be unfinished whatever status the next report has.
     case unfinished(Int32)
     /// The remaining processes are being killed.

@@ -15,6 +15,10 @@ struct ProcessTree {
         /// Whether all threads of the process have exited, but it has not been reaped yet.
         var isZombie: Bool
         var identity: Identity
+        /// A bit for each of the signals from 1 to 31 that the process ignores.
+        private var ignoredSignals: UInt64
+
+        func ignores(_ signal: Int32) -> Bool { ignoredSignals >> (signal - 1) & 1 == 1 }
 
         /// Parses a `/proc/<pid>/stat` line such as `12 (name) S 1 12 …`. The name may contain any character, including
         /// parentheses.
@@ -23,8 +27,8 @@ struct ProcessTree {
                 let pid = pid_t(line[..<open].trimmingSuffix(" "))
             else { return nil }
             // The state, the parent and the group follow the name, and the number of threads is the 18th field after
-            // it. The start time is the 20th.
-            let fields = line[line.index(after: end)...].split(separator: " ", maxSplits: 20)
+            // it. The start time is the 20th, and the ignored signals are the 31st.
+            let fields = line[line.index(after: end)...].split(separator: " ", maxSplits: 31)
             guard fields.count >= 3, let parent = pid_t(fields[1]), let group = pid_t(fields[2]) else { return nil }
             self.pid = pid
             self.parent = parent
@@ -34,6 +38,7 @@ struct ProcessTree {
             let threadCount = fields.dropFirst(17).first.flatMap { Int($0) } ?? 1
             isZombie = hasMainThreadExited && threadCount <= 1
             identity = Identity(pid: pid, startTime: fields.dropFirst(19).first.flatMap { UInt64($0) })
+            ignoredSignals = fields.dropFirst(30).first.flatMap { UInt64($0) } ?? 0
         }
     }
 

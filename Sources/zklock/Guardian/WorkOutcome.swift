@@ -7,7 +7,7 @@ struct WorkOutcome: Hashable, Sendable {
 
     /// The signals that ask the work to stop. Others often just make it reload its configuration or report its progress.
     let stopSignals: Set<Int32>
-    private let waitsForAll: Bool
+    let waitsForAll: Bool
     /// The first signal that has stopped the work or asked it to stop. The work is then unfinished, whatever its status.
     private(set) var stopRequest: Int32?
     private var receivedSignals: Set<Int32> = []

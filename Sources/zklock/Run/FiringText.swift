@@ -23,16 +23,17 @@ struct FiringText {
             .joined(separator: "; ")
     }
 
-    func line(forFailure status: WaitStatus) -> String {
-        "the command \(Self.describe(status)), so the period of \(start) has not succeeded; \(retryAdvice)"
+    func line(forFailure reason: String) -> String {
+        "\(reason), so the period of \(start) has not succeeded; \(retryAdvice)"
     }
 
     func line(forInterruption signal: Int32) -> String {
         "received \(Self.describe(signal: signal)) before the command started for the period of \(start); \(retryAdvice)"
     }
 
-    func line(forStop signal: Int32) -> String {
-        "\(Self.failure(forStop: signal)), so the period of \(start) has not succeeded; \(retryAdvice)"
+    static func failure(for status: WaitStatus) -> String {
+        "the command "
+            + (status.endedBy.map { "was killed by \(describe(signal: $0))" } ?? "exited with \(status.exitCode)")
     }
 
     /// The reason to store in the job's record.
@@ -79,8 +80,8 @@ struct FiringText {
 
     private func text(for doubt: Firing.Doubt) -> String {
         switch doubt {
-        case .otherCommand(let difference, let owner):
-            "\(owner) ran \(Self.describe(difference)); if that is another job, give each job its own path, and pass a "
+        case .otherCommand(let name, let owner):
+            "\(owner) ran \(describe(otherCommand: name)); if that is another job, give each job its own path, and pass a "
                 + "common lock to --also if they must not overlap; if both are one job, give them the same --label"
         case .early(let lead):
             "zklock started \(lead.brief) before the period of \(end), so it counts for the previous one; if it was meant "
@@ -95,16 +96,10 @@ struct FiringText {
         }
     }
 
-    private static func describe(_ difference: JobIdentity.Difference) -> String {
-        switch difference {
-        case .program(let name): "another command, '\(name)'"
-        case .label: "with another --label"
-        case .argumentsOrDirectory: "this program with other arguments, or with another path or working directory"
-        }
-    }
-
-    private static func describe(_ status: WaitStatus) -> String {
-        status.endedBy.map { "was killed by \(describe(signal: $0))" } ?? "exited with \(status.exitCode)"
+    private func describe(otherCommand name: String) -> String {
+        guard name == firing.command?.name else { return "another command, '\(name)'" }
+        return firing.runner.label == nil
+            ? "'\(name)' from another folder or with other arguments" : "with another --label"
     }
 
     private static func describe(signal number: Int32) -> String {

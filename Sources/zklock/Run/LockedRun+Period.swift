@@ -63,9 +63,9 @@ extension LockedRun {
         // After a SIGINT to the background processes, the guardian reports that signal in place of the command's status.
         let mayBeReplaced = workStoppedBy != nil && commandStatus?.endedBy == SIGINT
         if let commandStatus, commandStatus.exitCode != 0, !mayBeReplaced {
-            reporter.error("\(plan.path): \(text.line(forFailure: commandStatus))")
+            reporter.error("\(plan.path): \(text.line(forFailure: FiringText.failure(for: commandStatus)))")
         } else if let workStoppedBy {
-            reporter.error("\(plan.path): \(text.line(forStop: workStoppedBy))")
+            reporter.error("\(plan.path): \(text.line(forFailure: FiringText.failure(forStop: workStoppedBy)))")
         } else if commandStatus == nil, let interruption {
             reporter.error("\(plan.path): \(text.line(forInterruption: interruption))")
         }

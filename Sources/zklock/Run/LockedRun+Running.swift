@@ -129,6 +129,8 @@ extension LockedRun {
         case .terminalSignal(let signal): handleTerminalSignal(signal)
         case .waitingForDescendants:
             reporter.detail("the command has exited; waiting for the processes that it started")
+        case .slowToStop(let processes):
+            reporter.error("\(plan.path): keeping the lock until the command's processes \(processes) have exited")
         case .unfinished(let signal): workStoppedBy = signal
         case .killing: reporter.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):

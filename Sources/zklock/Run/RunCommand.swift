@@ -35,7 +35,7 @@ struct RunCommand: ParsableCommand {
             command fails or is asked to stop, the next invocation runs it again. The command receives the start of the period in \
             ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock job` shows, stops and pauses the job. To repeat \
             a failed or stopped period by hand, name it with --period, which also overrides a pause. zklock prints \
-            nothing only if the command succeeds, or the same command has completed the period or is running it. A \
+            nothing only if the command succeeds, or the same job has completed the period or is running it. A \
             path records one job, so give each job its own, and pass a common lock to --also if they must not overlap. \
             If a job's arguments vary, give it a --label.
 
@@ -275,9 +275,9 @@ struct RunCommand: ParsableCommand {
             requester: period.map { _ in Environment["SUDO_USER"] ?? ProcessInfo.processInfo.userName })
         // The parsed options contain only the name of the command.
         let invocation = ([ThisProcess.workingDirectory] + RawArguments.command).joined().map(UInt8.init(bitPattern:))
-        let identity = JobIdentity(program: plan.program, invocation: invocation, isLabelled: options.label != nil)
-        let command = Firing.Command(identity, label: plan.label)
+        let command = JobIdentity(program: plan.program, invocation: invocation, isLabelled: options.label != nil)
         plan.firing?.command = command
+        plan.firing?.runner.label = options.label
         plan.skipExitCode = skipExitCode
         for path in also where !plan.paths.contains(path) { plan.otherPaths.append(path) }
         try options.execute(plan)

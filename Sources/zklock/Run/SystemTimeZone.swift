@@ -13,9 +13,9 @@ enum SystemTimeZone {
     /// Returns the clock of a zone, or this machine's for `nil`. Like the C library, it uses UTC for an unknown name.
     static func clock(of name: String?) -> LocalClock {
         if let name { return InstalledZone.clock(named: name) ?? LocalClock { _ in 0 } }
-        if let setting = Environment["TZ"], InstalledZone.isUTC(String(setting.trimmingPrefix(":"))) {
-            return LocalClock { _ in 0 }
-        }
+        // An empty TZ selects UTC too.
+        let setting = getenv("TZ").map { String(String(cString: $0).trimmingPrefix(":")) }
+        if let setting, setting.isEmpty || InstalledZone.isUTC(setting) { return LocalClock { _ in 0 } }
         // Only the C library knows all the ways in which a machine's zone can be set.
         tzset()
         return LocalClock { instant in
@@ -25,8 +25,6 @@ enum SystemTimeZone {
             return local.tm_gmtoff
         }
     }
-
-    private static var directory: String { InstalledZone.directory }
 
     /// The value of `TZ` if it is set, and otherwise the file that `/etc/localtime` links to.
     static var configured: String? {
@@ -42,7 +40,8 @@ enum SystemTimeZone {
         // A POSIX rule, such as CET-1CEST or <+03>-3, has an offset after its abbreviation and needs no file.
         let rest = name.hasPrefix("<") ? name.drop { $0 != ">" }.dropFirst() : name.drop(while: \.isLetter)
         let isRule = name.count - rest.count >= 3 && rest.drop(while: "+-".contains).first?.isNumber == true
-        return !isUTC && !isRule && !isZoneFile(name.hasPrefix("/") ? String(name) : "\(directory)/\(name)")
+        return !isUTC && !isRule
+            && !isZoneFile(name.hasPrefix("/") ? String(name) : "\(InstalledZone.directory)/\(name)")
     }
 
     private static func isZoneFile(_ path: String) -> Bool {
@@ -53,7 +52,8 @@ enum SystemTimeZone {
     static func validated(_ text: String) throws -> String {
         guard let name = InstalledZone.name(matching: text.unquoted) else {
             throw ValidationError(
-                "there is no such time zone in \(directory): use a name such as Europe/Berlin, or install tzdata")
+                "there is no such time zone in \(InstalledZone.directory): use a name such as Europe/Berlin, or install tzdata"
+            )
         }
         return name
     }

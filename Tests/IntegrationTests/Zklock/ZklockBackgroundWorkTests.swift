@@ -42,14 +42,15 @@ import ZooKeeperLocks
 
     @Test(arguments: [false, true])
     func messageAfterSIGINTNamesTheWorkerInsteadOfTheExitedCommand(followsSIGTERM: Bool) async throws {
-        // zklock turns the SIGINT into a SIGTERM, which ends the worker.
-        let setup = #"$SIG{TERM} = sub { print STDERR "got TERM\n"; exit if ++$count == \#(followsSIGTERM ? 2 : 1) }"#
+        // A background process ignores SIGINT unless it installs a handler, so zklock then sends SIGTERM.
+        let afterSIGTERM = followsSIGTERM ? #"$SIG{INT} = sub { exit }; print STDERR "got TERM\n""# : "exit"
+        let setup = "$SIG{TERM} = sub { \(afterSIGTERM) }"
         try await withZklock { zklock, _ in
             let ended = try await zklock.run(
                 Self.once + ["-v", "/x", "--"] + Self.command(setup: setup),
                 onError: [
                     "waiting for the processes": { kill($0, followsSIGTERM ? SIGTERM : SIGINT) },
-                    "got TERM": { if followsSIGTERM { kill($0, SIGINT) } },
+                    "got TERM": { kill($0, SIGINT) },
                 ])
             #expect(ended.error.contains("may not have finished"), "\(ended)")
             #expect(!ended.error.contains("was killed"), "\(ended)")

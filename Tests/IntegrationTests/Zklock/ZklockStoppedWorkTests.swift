@@ -56,7 +56,7 @@ import ZooKeeperLocks
     }
 
     /// The worker saves in a child process, which a second stop signal would kill, and for longer than `--kill-after`.
-    @Test(arguments: [Cause.signal, .revocation], ["trap 'exit 1' TERM;", "", "setsid"])
+    @Test(arguments: [Cause.signal, .revocation], ["trap 'exit 1' TERM;", "", "setsid", #""$1" run /y --"#])
     func workerThatWasAskedToStopSavesUnderTheLock(cause: Cause, prefix: String) async throws {
         let worker = #"""
             $SIG{TERM} = sub { $stop = 1 }; $| = 1; print "ready\n"; select undef, undef, undef, 0.001 until $stop;
@@ -73,18 +73,48 @@ import ZooKeeperLocks
         }
     }
 
+    /// A shell's background processes ignore SIGINT and SIGQUIT, and the last helper starts only during a cleanup.
+    @Test(arguments: [
+        ("INT", "sleep 600 & echo ready; exec sleep 600"), ("QUIT", "sleep 600 & echo ready; exec sleep 600"),
+        ("TERM", "(trap 'sleep 0.3; sleep 600 & exit' TERM; sleep 600 & echo ready; wait) & wait"),
+    ])
+    func helperThatMissesTheStopSignalGetsAnother(signal: String, script: String) async throws {
+        try await withZklock { zklock, _ in
+            let run = [
+                "run", "--signal", signal, "--max-hold", "30s", "/x", "--", "sh", "-c", "ulimit -c 0; \(script)",
+            ]
+            let ended = try await zklock.run(run) { _ in try await zklock.check("revoke /x") }
+            #expect(ended.status > 128, "\(ended)")
+        }
+    }
+
+    @Test func workerCanRestoreTheTerminalWhileItStops() async throws {
+        try await withZklock { zklock, _ in
+            try await PseudoTerminal.with(zklock) { terminal in
+                let worker =
+                    #"trap "sleep 0.3; stty echo; echo res\"\"tored; exit" TERM; sleep 600 & echo be""gun; wait"#
+                terminal.enter(
+                    #""$ZKLOCK" run --max-hold 30s /x -- sh -c 'sh -c "$0"; true' '\#(worker)'; echo $?, fin""ished"#)
+                try await terminal.waitForOutput("begun")
+                try await zklock.check("revoke /x")
+                try await terminal.waitForOutput(", finished")
+                #expect(terminal.text.contains("restored") && terminal.text.contains("143, fin"), "\(terminal.text)")
+            }
+        }
+    }
+
     @Test(arguments: [false, true]) func workerThatIgnoresARevocationIsKilledByALossOrMaxHold(isLost: Bool) async throws
     {
         try await withZklock { zklock, client in
             try await withDirectory { directory in
-                let options = ["run", "-v", "--kill-after", "100ms"] + (isLost ? [] : ["--max-hold", "3s"])
+                let options = ["run", "--kill-after", "100ms"] + (isLost ? [] : ["--max-hold", "3s"])
                 let breakLock: Zklock.Reaction = { _ in
                     try await client.delete(try #require(try await client.queue(of: "/x").holder?.node))
                 }
                 let ended = try await zklock.run(
                     options + ["/x", "--"] + Self.script(in: directory),
                     onOutput: ["ready": { _ in _ = try await client.lock("/x").revoke(reason: "") }],
-                    onError: isLost ? ["waiting for the processes": breakLock] : [:])
+                    onError: isLost ? ["keeping the lock": breakLock] : [:])
                 #expect(ended.status == 123, "\(ended)")
                 try expectNoWorker(in: directory)
             }

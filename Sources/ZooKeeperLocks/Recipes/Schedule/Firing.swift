@@ -54,8 +54,8 @@ package struct Firing: Hashable, Sendable {
 
     /// A reason to suspect that the firing was meant for another period or another job.
     package enum Doubt: Hashable, Sendable {
-        /// The attempt that keeps this firing from running had another command.
-        case otherCommand(JobIdentity.Difference, Owner)
+        /// The attempt that keeps this firing from running had another command, whose program has this name.
+        case otherCommand(String, Owner)
         /// The next period starts this soon, so the scheduler's clock may be ahead of this machine's.
         case early(by: Duration)
         /// The scheduler's time zone gives other periods.
@@ -72,16 +72,6 @@ package struct Firing: Hashable, Sendable {
         package var isSilent: Bool { [.run, .complete, .running].contains(verdict) && doubts.isEmpty }
     }
 
-    package struct Command: Hashable, Sendable {
-        let job: JobIdentity
-        var runner: Owner
-
-        package init(_ job: JobIdentity, label: String?) {
-            self.job = job
-            runner = .current(label: label)
-        }
-    }
-
     /// Well below a minute, so that a scheduler which fires in every minute of a period never seems early.
     private static let maximumLead: Int64 = 15_000
 
@@ -96,7 +86,8 @@ package struct Firing: Hashable, Sendable {
     package var schedulerZone: String?
     /// Whether the periods follow the machine's time zone, because the user has specified none.
     package var hasImplicitZone: Bool = false
-    package var command: Command?
+    package var command: JobIdentity?
+    package var runner: Owner = .current(label: nil)
 
     package init(_ period: ExternalPeriod) {
         self.period = period
@@ -161,7 +152,7 @@ package struct Firing: Hashable, Sendable {
             case .run, .paused, .stopped, .lockIsBusy, .otherZone: nil
             }
         guard let command, let cause else { return nil }
-        return command.job.difference(from: cause, for: command.runner).map { .otherCommand($0, cause.owner) }
+        return command.otherCommand(in: cause, for: runner).map { .otherCommand($0.name, cause.owner) }
     }
 
     private var earliness: Doubt? {

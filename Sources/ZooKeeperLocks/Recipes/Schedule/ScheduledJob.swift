@@ -135,7 +135,6 @@ public struct ScheduledJob: Sendable {
     public let options: Options
     let lock: DistributedLock
     let ledger: JobLedger
-    let identity: Identity = Identity()
 
     /// The path of the job, which is also the path of the lock that its runner holds.
     public var path: NodePath { lock.path }

@@ -40,9 +40,19 @@ import ZooKeeperTestKit
         for client in [client, other] { await client.close() }
     }
 
-    private func difference(_ first: String, _ second: String, labels: (String?, String?), host: String)
-        -> JobIdentity.Difference?
-    {
+    @Test func cancelledCallIsNoRivalOfItsReplacement() async throws {
+        let fixture = JobFixture(at: january(5, 1))
+        let instance = try await fixture.start()
+        try await fixture.clock.advance(to: fixture.clock.now)
+        let replaced = Task {
+            withUnsafeCurrentTask { $0?.cancel() }
+            try await instance.client.schedule(fixture.path, on: JobFixture.nightly).run { _, _ in }
+        }
+        await #expect(throws: Never.self) { try await replaced.value }
+        try await instance.stop()
+    }
+
+    private func differs(_ first: String, _ second: String, labels: (String?, String?), host: String) -> Bool {
         func identity(_ line: String, _ label: String?) -> JobIdentity {
             JobIdentity(program: String(line.prefix { $0 != " " }), invocation: line.utf8, isLabelled: label != nil)
         }
@@ -50,18 +60,18 @@ import ZooKeeperTestKit
         var record = JobRecord(scheduled: 0, attempt: 1, owner: owner, holder: "", started: 0)
         record.job = identity(first, labels.0)
         let runner = Owner(host: host, pid: 2, label: labels.1 ?? "php", entered: 0)
-        return identity(second, labels.1).difference(from: record, for: runner)
+        return identity(second, labels.1).otherCommand(in: record, for: runner) != nil
     }
 
     @Test(arguments: [(nil, nil), ("a", "b")] as [(String?, String?)])
     func onlyTheProgramsNameCountsBetweenMachines(labels: (String?, String?)) {
-        #expect(difference("php backup", "/usr/bin/php vacuum", labels: labels, host: "b") == nil)
-        #expect(difference("php backup", "perl backup", labels: labels, host: "b") == .program("php"))
+        #expect(!differs("php backup", "/usr/bin/php vacuum", labels: labels, host: "b"))
+        #expect(differs("php backup", "perl backup", labels: labels, host: "b"))
     }
 
     @Test(arguments: ["a", "b"]) func labelReplacesTheCommand(host: String) {
-        for first in [nil, "php"] { #expect(difference("php 1", "perl 2", labels: (first, "php"), host: host) == nil) }
-        #expect(difference("php 1", "php 1", labels: ("php", "a"), host: host) == (host == "a" ? .label : nil))
+        for first in [nil, "php"] { #expect(!differs("php 1", "perl 2", labels: (first, "php"), host: host)) }
+        #expect(differs("php 1", "php 1", labels: ("php", "a"), host: host) == (host == "a"))
     }
 
     @Test func anyTwoNeighbouringCharactersChangeTheChecksum() {

@@ -9,9 +9,9 @@ extension RestoredFixture {
         let run = try #require(try await status(path).runs.first)
         let ledger = try JobLedger(NodePath(path), client: client, label: label, acl: [.open])
         var firing = Firing(ExternalPeriod(every: .seconds(3600), containing: run.scheduledTime.milliseconds))
-        let identity = JobIdentity(program: "report", invocation: command.utf8, isLabelled: label != nil)
-        firing.command = Firing.Command(identity, label: label)
-        firing.command?.runner.host = run.owner.host
+        firing.command = JobIdentity(program: "report", invocation: command.utf8, isLabelled: label != nil)
+        firing.runner.label = label
+        firing.runner.host = run.owner.host
         let outcome = try await ledger.outcome(of: firing)
         #expect(outcome.verdict == .complete)
         return outcome.doubts

@@ -56,13 +56,9 @@ struct JobControlRecord: JobData {
     func hasTakenRequest(since earlier: JobControlRecord) -> Bool { takenRequests > earlier.takenRequests }
 
     mutating func beginPause(_ new: Pause, at now: Int64) {
-        if pause == nil {
-            if latestPause != nil { earlierPauses = pauses.suffix(Self.maximumEarlierPauses) }
-            pauseTimes = PauseTimes(start: now)
-        } else {
-            // The pause only gets another owner and reason.
-            pauseTimes = latestPause
-        }
+        if pause == nil, latestPause != nil { earlierPauses = pauses.suffix(Self.maximumEarlierPauses) }
+        // A pause that is already in effect only gets another owner and reason.
+        pauseTimes = pause == nil ? PauseTimes(start: now) : latestPause
         pause = new
     }
 

@@ -1,18 +1,8 @@
-import ZooKeeper
-
 /// Describes the command of an attempt, so that zklock can report that another command has taken a period. It never decides
 /// whether a command runs.
 package struct JobIdentity: Hashable, Sendable, Codable {
-    /// How the commands of two invocations differ.
-    package enum Difference: Hashable, Sendable {
-        /// The other invocation ran the program of this name.
-        case program(String)
-        case label
-        case argumentsOrDirectory
-    }
-
     /// The name of the program. An application of 0.8.0 stores its source file here.
-    private let name: String
+    package let name: String
     /// A checksum of the working directory and the command. Versions up to 2.0.0 store others, which are not comparable.
     private let checksum: UInt16?
     /// Whether the user has specified the label of the attempt's owner.
@@ -28,18 +18,15 @@ package struct JobIdentity: Hashable, Sendable, Codable {
         self.isLabelled = isLabelled
     }
 
-    /// Returns how the command of `attempt` differs from this one, which `runner` would run.
-    func difference(from attempt: JobRecord, for runner: Owner) -> Difference? {
+    /// Returns the identity in `attempt` if that ran another command than this one, which `runner` would run.
+    func otherCommand(in attempt: JobRecord, for runner: Owner) -> JobIdentity? {
         // An application and a command may share a job.
         guard let other = attempt.job, other.checksum != nil else { return nil }
-        if isLabelled == true {
-            // A label that has just been added takes effect in the current period.
-            guard other.isLabelled == true, attempt.owner.label != runner.label else { return nil }
-        }
-        guard other.name == name else { return .program(other.name) }
+        // A label that has just been added takes effect in the current period.
+        let hasOtherLabel = other.isLabelled == true && attempt.owner.label != runner.label
+        let differs = isLabelled == true ? hasOtherLabel : other.checksum != checksum
         // One job can have other arguments and another label on each machine.
-        guard attempt.owner.host == runner.host else { return nil }
-        if isLabelled == true { return .label }
-        return other.checksum == checksum ? nil : .argumentsOrDirectory
+        let isComparable = attempt.owner.host == runner.host || other.name != name
+        return differs && isComparable ? other : nil
     }
 }

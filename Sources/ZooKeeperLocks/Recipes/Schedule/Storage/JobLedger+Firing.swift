@@ -83,7 +83,7 @@ extension JobLedger {
                 keepsStoredTimetable == true
                 ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
             let attempt = try await begin(
-                JobPeriod(start: start, end: end), of: firing.command?.job, request: request, timetable: timetable,
+                JobPeriod(start: start, end: end), of: firing.command, request: request, timetable: timetable,
                 in: state, at: now,
                 checksClock: true, holding: lease)
             // Without an attempt, one of the job's znodes has changed or the lock was lost. The next read shows which.
