@@ -37,14 +37,11 @@ extension ZooKeeperClient {
         guard transaction.replacements[failed] != previous else { throw error }
 
         // The other operations probably concern similar znodes, and each would cost another attempt.
-        transaction.replacements = await withTaskGroup(of: (Int, [Transaction.Operation]?).self) { group in
-            for index in candidates.dropFirst() {
-                group.addTask { [operation = transaction.original[index]] in
-                    (index, try? await self.replacement(for: operation, failingWith: error))
-                }
-            }
-            return await group.reduce(into: transaction.replacements) { $0[$1.0] = $1.1 }
+        let others = candidates.dropFirst()
+        let replacements = await others.concurrentMap { [original = transaction.original] in
+            try? await self.replacement(for: original[$0], failingWith: error)
         }
+        for (index, replacement) in zip(others, replacements) { transaction.replacements[index] = replacement }
     }
 
     /// Returns the operations that have the effect of a create or a delete, or `nil` if no lock has changed its znode.

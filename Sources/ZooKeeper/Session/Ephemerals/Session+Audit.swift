@@ -79,12 +79,11 @@ extension Session {
         var result: [NodePath] = []
         for first in stride(from: 0, to: paths.count, by: Self.maximumConcurrentAuditReads) {
             guard connectionStatus == .connected else { break }
-            let reads = paths[first...].prefix(Self.maximumConcurrentAuditReads).map { ($0, Promise<RequestResult>()) }
-            for (path, read) in reads {
-                submit(.exists(path, watch: nil), deadline: .firm(after: timeout)) { read.resolve($0) }
-            }
-            for (path, read) in reads {
-                switch await read.value() {
+            let batch = paths[first...].prefix(Self.maximumConcurrentAuditReads)
+            let responses = Promise<[RequestResult]>()
+            submitAll(batch.map { .exists($0, watch: nil) }, deadline: .firm(after: timeout)) { responses.resolve($0) }
+            for (path, response) in zip(batch, await responses.value()) {
+                switch response {
                 case .success(.stat(let stat)) where stat.ephemeralOwner != id: result.append(path)
                 case .failure(let failure) where failure.code == .noNode: result.append(path)
                 default: break

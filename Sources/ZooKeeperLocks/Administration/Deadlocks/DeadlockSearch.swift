@@ -82,13 +82,16 @@ struct DeadlockSearch {
             let isWithinBudget = spend(max(1, batch.count))
             guard isWithinBudget else { return [] }
             remaining = remaining.dropFirst(batch.count)
-            for listing in await Self.list(batch, limit: budget, client) {
+            let listings = await batch.concurrentMap { [budget, client] path in
+                await Result { () async throws(ZooKeeperError) in try await Self.list(path, limit: budget, client) }
+            }
+            for (path, listing) in zip(batch, listings) {
                 do throws(ZooKeeperError) {
-                    beneath += try await read(listing)
+                    beneath += try await read(listing.get(), at: path)
                 } catch {
                     if error.code == .noNode { continue }
-                    guard error.code == .notAuthorized, listing.path != required else { throw error }
-                    report.unreadable.append(listing.path)
+                    guard error.code == .notAuthorized, path != required else { throw error }
+                    report.unreadable.append(path)
                 }
             }
         }
@@ -96,8 +99,8 @@ struct DeadlockSearch {
     }
 
     /// Reads the listed queue if a contender can be waiting in it, and returns the children that are not contenders.
-    private mutating func read(_ listing: Listing) async throws(ZooKeeperError) -> [NodePath] {
-        guard let children = try listing.children.get() else {
+    private mutating func read(_ children: [String]?, at path: NodePath) async throws(ZooKeeperError) -> [NodePath] {
+        guard let children else {
             // The path was not listed, because it has more children than the budget allows.
             report.reachedLimit = true
             return []
@@ -107,13 +110,13 @@ struct DeadlockSearch {
         if canHaveWaiter {
             let isWithinBudget = spend(names.contenders.count)
             if isWithinBudget {
-                var reader = QueueReader(client, listing.path)
+                var reader = QueueReader(client, path)
                 queues.append(try await reader.read(children))
             }
         }
         // Skip ZooKeeper's own system znodes.
-        return names.others.filter { listing.path != .root || $0 != "zookeeper" }
-            .map { listing.path.appending(unchecked: $0) }
+        return names.others.filter { path != .root || $0 != "zookeeper" }
+            .map { path.appending(unchecked: $0) }
     }
 
     /// Returns whether `count` more znodes may be read, and if so, deducts them from the budget.
@@ -136,35 +139,13 @@ struct DeadlockSearch {
         return false
     }
 
-    // This is a struct because, in Swift 6.3.1 release builds, a task group of tuples that contain such a `Result`
-    // returns nothing or corrupt values.
-    private struct Listing: Sendable {
-        var path: NodePath
-        /// `nil` if the path has more children than the limit.
-        var children: Result<[String]?, ZooKeeperError>
-    }
-
-    private static func list(_ paths: ArraySlice<NodePath>, limit: Int?, _ client: ZooKeeperClient) async -> [Listing] {
-        await withTaskGroup(of: Listing.self) { group in
-            for path in paths { group.addTask { await list(path, limit: limit, client) } }
-            return await group.reduce(into: []) { $0.append($1) }
-        }
-    }
-
-    /// Lists a path. If it has children for more than `limit` contenders, it is not listed, and the listing's children are `nil`.
-    private static func list(_ path: NodePath, limit: Int?, _ client: ZooKeeperClient) async -> Listing {
-        do throws(ZooKeeperError) {
-            // Half of a queue's children are witnesses.
-            if let limit, let stat = try await client.exists(path), stat.numChildren / 2 > limit {
-                return Listing(path: path, children: .success(nil))
-            }
-            // Anchors and witnesses are empty znodes, and they may be unreadable.
-            let children = try await client.children(path).filter {
-                !ChildName.isAnchor($0) && !ChildName.isWitness($0)
-            }
-            return Listing(path: path, children: .success(children))
-        } catch {
-            return Listing(path: path, children: .failure(error))
-        }
+    /// Lists a path, or returns `nil` if it has children for more than `limit` contenders.
+    private static func list(_ path: NodePath, limit: Int?, _ client: ZooKeeperClient) async throws(ZooKeeperError)
+        -> [String]?
+    {
+        // Half of a queue's children are witnesses.
+        if let limit, let stat = try await client.exists(path), stat.numChildren / 2 > limit { return nil }
+        // Anchors and witnesses are empty znodes, and they may be unreadable.
+        return try await client.children(path).filter { !ChildName.isAnchor($0) && !ChildName.isWitness($0) }
     }
 }

@@ -6,12 +6,6 @@ struct BulkReader {
     private static let maximumBytes: Int = 1 << 20
     private static let timePerByte: Duration = .nanoseconds(50)
 
-    // See `LockSearch.Visit` for why this is a struct.
-    private struct Response: Sendable {
-        var index: Int
-        var contents: Result<(data: [UInt8], stat: Stat), ZooKeeperError>
-    }
-
     let client: ZooKeeperClient
 
     /// Calls `body` for each element in order, until it returns `false`. Skips deleted and unreadable znodes.
@@ -27,8 +21,11 @@ struct BulkReader {
             rest = rest.dropFirst(part.count)
             // Limit the rate of both znodes and bytes, to leave most of the server's time to other clients.
             var earliestNextPart = ContinuousClock.now + LockSearch.timePerZnode * part.count
-            for (element, response) in zip(part, await responses(for: part.map { znode($0).path })) {
-                switch response.contents {
+            let responses = await part.map { znode($0).path }.concurrentMap { [client] path in
+                await client.retryingWhileBusy { () async throws(ZooKeeperError) in try await client.get(path) }
+            }
+            for (element, response) in zip(part, responses) {
+                switch response {
                 case .success(let (data, stat)):
                     earliestNextPart += Self.timePerByte * data.count
                     guard body(element, data, stat) else { return }
@@ -37,20 +34,6 @@ struct BulkReader {
             }
             // After a cancellation, the next read fails.
             if !rest.isEmpty { try? await Task.sleep(until: earliestNextPart) }
-        }
-    }
-
-    private func responses(for paths: [NodePath]) async -> [Response] {
-        await withTaskGroup(of: Response.self) { [client] group in
-            for (index, path) in paths.enumerated() {
-                group.addTask {
-                    let contents = await client.retryingWhileBusy { () async throws(ZooKeeperError) in
-                        try await client.get(path)
-                    }
-                    return Response(index: index, contents: contents)
-                }
-            }
-            return await group.reduce(into: []) { $0.append($1) }.sorted { $0.index < $1.index }
         }
     }
 }

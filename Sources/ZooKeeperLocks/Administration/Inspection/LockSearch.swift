@@ -73,8 +73,7 @@ enum LockSearch {
         var beneath: [NodePath]
     }
 
-    // This is a struct because, in Swift 6.3.1 release builds, a task group of tuples that contain such a `Result`
-    // returns nothing or corrupt values.
+    // See `NumberedResult` for why this is a struct.
     struct Visit: Sendable {
         var path: NodePath
         var finding: Result<Finding, ZooKeeperError>

@@ -44,7 +44,11 @@ struct QueueReader: Sendable {
         let names = QueueNames(names)
         let current = Set(names.contenders)
         cache = cache.filter { current.contains($0.key) }
-        for (name, entry) in try await entries(of: names.contenders.filter { cache[$0] == nil }) { cache[name] = entry }
+        let unread = names.contenders.filter { cache[$0] == nil }
+        let entries = try await unread.concurrentMap(batchSize: Self.maximumConcurrentReads) {
+            [path, client] name async throws(ZooKeeperError) in try await Self.entry(name, at: path, client)
+        }
+        for (name, entry) in zip(unread, entries) { cache[name] = entry }
         return QueueSnapshot(
             path: path, entries: names.contenders.compactMap { cache[$0] }, others: names.others,
             permits: try await permits(names.contenders))
@@ -56,48 +60,8 @@ struct QueueReader: Sendable {
         do throws(ZooKeeperError) {
             return ParentData(try await client.get(path).data).permits
         } catch {
-            guard error.code == .noNode || error.code == .notAuthorized else { throw error }
+            guard error.isMissingOrDenied else { throw error }
             return nil
-        }
-    }
-
-    private func entries(of names: [ContenderName]) async throws(ZooKeeperError) -> [(ContenderName, QueueEntry)] {
-        var entries: [(ContenderName, QueueEntry)] = []
-        var remaining = names[...]
-        while !remaining.isEmpty {
-            for reading in await Self.read(remaining.prefix(Self.maximumConcurrentReads), at: path, client) {
-                if let entry = try reading.result.get() { entries.append((reading.name, entry)) }
-            }
-            remaining = remaining.dropFirst(Self.maximumConcurrentReads)
-        }
-        return entries
-    }
-
-    // This is a struct because, in Swift 6.3.1 release builds, a task group of tuples that contain such a `Result`
-    // returns nothing or corrupt values.
-    private struct ReadResult: Sendable {
-        var name: ContenderName
-        var result: Result<QueueEntry?, ZooKeeperError>
-    }
-
-    private static func read(
-        _ names: ArraySlice<ContenderName>, at path: NodePath, _ client: ZooKeeperClient
-    ) async -> [ReadResult] {
-        await withTaskGroup(of: ReadResult.self) { group in
-            for name in names {
-                group.addTask { await ReadResult(name: name, result: result(name, at: path, client)) }
-            }
-            return await group.reduce(into: []) { $0.append($1) }
-        }
-    }
-
-    private static func result(
-        _ name: ContenderName, at path: NodePath, _ client: ZooKeeperClient
-    ) async -> Result<QueueEntry?, ZooKeeperError> {
-        do throws(ZooKeeperError) {
-            return .success(try await entry(name, at: path, client))
-        } catch {
-            return .failure(error)
         }
     }
 

@@ -245,21 +245,15 @@ struct ResultRemoval: Sendable {
         _ paths: [NodePath], _ fence: RemovalFence,
         _ request: @escaping @Sendable (NodePath) async throws(ZooKeeperError) -> Value?
     ) async throws -> [Value] {
-        try await withThrowingTaskGroup(of: Value?.self) { group in
-            for path in paths {
-                group.addTask {
-                    do {
-                        return try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
-                            () async throws(ZooKeeperError) in
-                            try await request(path)
-                        }
-                    } catch LockError.session(let error) where error.code == .notAuthorized {
-                        firstDenial.resolve(.session(error))
-                        return nil
-                    }
+        try await paths.concurrentMap { path -> Value? in
+            do {
+                return try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
+                    () async throws(ZooKeeperError) in try await request(path)
                 }
+            } catch LockError.session(let error) where error.code == .notAuthorized {
+                firstDenial.resolve(.session(error))
+                return nil
             }
-            return try await group.reduce(into: []) { values, value in if let value { values.append(value) } }
-        }
+        }.compactMap(\.self)
     }
 }

@@ -1,6 +1,6 @@
 extension Result {
     /// Captures the outcome of `body`, so that its error keeps its type on the way through a task.
-    init(awaiting body: () async throws(Failure) -> Success) async {
+    package init(awaiting body: () async throws(Failure) -> Success) async {
         do { self = .success(try await body()) } catch { self = .failure(error) }
     }
 }
