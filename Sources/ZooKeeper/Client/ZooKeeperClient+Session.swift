@@ -50,9 +50,7 @@ extension ZooKeeperClient {
         defer { waiting.cancel() }
         try await closeSessionOnServers()
         // Limit the wait, because a client that cannot reconnect never detects the expiry.
-        let timer = TimerThread.shared.schedule(at: .now + sessionTimeout) { isEnded.resolve(()) }
-        defer { TimerThread.shared.cancel(timer) }
-        _ = await isEnded.valueUnlessCancelled()
+        await isEnded.value(until: .now + sessionTimeout, isCancellable: true)
         await bodyCancellations.waitUntilDelivered()
     }
 

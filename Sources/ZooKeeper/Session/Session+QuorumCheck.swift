@@ -29,8 +29,6 @@ extension Session {
     /// Also returns if the session ends or the calling task is cancelled.
     private func waitForConnection(after epoch: UInt64, until deadline: ContinuousClock.Instant) async {
         let finished = Promise<Void>()
-        let timer = TimerThread.shared.schedule(at: deadline) { finished.resolve(()) }
-        defer { TimerThread.shared.cancel(timer) }
         let (observer, status) = observe { event in
             switch event {
             case .connected, .ended: finished.resolve(())
@@ -40,7 +38,7 @@ extension Session {
         defer { removeObserver(observer) }
 
         if case .ended = status { return }
-        if self.epoch == epoch { _ = await finished.valueUnlessCancelled() }
+        if self.epoch == epoch { await finished.value(until: deadline, isCancellable: true) }
     }
 
     /// Checks the chroot in a heartbeat, which passes the parked requests. Returns `nil` if the connection was lost.

@@ -224,15 +224,13 @@ package final class Session: Sendable {
     /// Waits until the connection ends or `deadline` passes. Returns immediately if the session is not connected.
     func waitForDisconnect(until deadline: ContinuousClock.Instant) async {
         let finished = Promise<Void>()
-        let timer = TimerThread.shared.schedule(at: deadline) { finished.resolve(()) }
-        defer { TimerThread.shared.cancel(timer) }
         let (observer, status) = observe { event in
             switch event {
             case .connected, .shuttingDown: break
             case .suspended, .ended: finished.resolve(())
             }
         }
-        if status == .connected { await finished.value() }
+        if status == .connected { await finished.value(until: deadline, isCancellable: false) }
         removeObserver(observer)
     }
 

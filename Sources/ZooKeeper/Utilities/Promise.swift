@@ -54,6 +54,21 @@ package final class Promise<Value: Sendable>: Sendable {
         }
     }
 
+    /// Waits for the value, or returns `nil` at `deadline`. Other waiters are not affected.
+    ///
+    /// - Parameter isCancellable: Whether the cancellation of the calling task also ends the wait.
+    @discardableResult
+    package func value(until deadline: ContinuousClock.Instant, isCancellable: Bool) async -> Value? {
+        guard let ticket = reserve() else { return current }
+        let timer = TimerThread.shared.schedule(at: deadline) { self.withdraw(ticket) }
+        defer { TimerThread.shared.cancel(timer) }
+        return await withTaskCancellationHandler {
+            await withUnsafeContinuation { add($0, ticket) }
+        } onCancel: {
+            if isCancellable { withdraw(ticket) }
+        }
+    }
+
     /// Returns a ticket for a new waiter, or `nil` if the promise is already resolved.
     private func reserve() -> UInt64? {
         state.withLock { state in

@@ -72,13 +72,12 @@ extension LockedRun {
             let deadline = ContinuousClock.now + (hasTimedOut ? Self.shortCleanupTimeout : Self.cleanupTimeout)
             ending = await release(client, ending, earlyDeadline: deadline)
             let finished = Promise<Void>()
-            TimerThread.shared.schedule(at: max(deadline, .now + Self.shortCleanupTimeout)) { finished.resolve(()) }
             Task {
                 await client.close()
                 finished.resolve(())
             }
             // If the time limit is reached first, the servers will expire the session later.
-            await finished.value()
+            await finished.value(until: max(deadline, .now + Self.shortCleanupTimeout), isCancellable: false)
         }
         // Reap the guardian here, because PID 1 in a container may not reap orphans.
         await guardian.waitForExit()

@@ -231,12 +231,11 @@ extension LockedRun {
     private func holder(of path: NodePath) async -> Holder? {
         guard plan.timeout == .zero, plan.reporter.level != .silent, let client else { return nil }
         let result = Promise<Holder?>()
-        TimerThread.shared.schedule(at: .now + .seconds(1)) { result.resolve(nil) }
         Task {
             let entry = try? await client.queue(of: path).holder
             result.resolve(entry.map { Holder($0) })
         }
-        return await result.value()
+        return await result.value(until: .now + .seconds(1), isCancellable: false) ?? nil
     }
 
     mutating func handleConnectTimeout() -> RunOutcome? {

@@ -45,9 +45,7 @@ final class MessageWriter: Sendable {
             return !state.isWriting
         }
         guard !isIdle else { return }
-        let timer = TimerThread.shared.schedule(at: .now + limit) { isWritten.resolve(()) }
-        await isWritten.value()
-        TimerThread.shared.cancel(timer)
+        await isWritten.value(until: .now + limit, isCancellable: false)
     }
 
     private func add(_ item: Item) {

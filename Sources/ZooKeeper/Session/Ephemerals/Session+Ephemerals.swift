@@ -51,9 +51,8 @@ extension Session {
         if case .failure = attempt {
             let audited = Promise<Void>()
             auditIfDue { audited.resolve(()) }
-            let timer = TimerThread.shared.schedule(atUptime: deadline.due) { audited.resolve(()) }
-            defer { TimerThread.shared.cancel(timer) }
-            guard await audited.valueUnlessCancelled() != nil else { return .failure(RequestFailure(.cancelled)) }
+            let isAudited = await audited.value(until: deadline.due.instant, isCancellable: true) != nil
+            if !isAudited, Task.isCancelled { return .failure(RequestFailure(.cancelled)) }
             attempt = beginChange(request, ticket: nil)
         }
         switch attempt {

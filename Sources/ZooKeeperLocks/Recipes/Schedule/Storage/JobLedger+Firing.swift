@@ -23,7 +23,6 @@ extension JobLedger {
         let isDone = Promise<Void>()
         // This is the outcome if the job's state cannot be read in time.
         let latest = Locked(firing.outcome(in: nil, lock: .busy(isRunning: false)))
-        let timer = TimerThread.shared.schedule(at: .now + limit) { isDone.resolve(()) }
         let reader = Task {
             defer { isDone.resolve(()) }
             // A holder records its attempt only after the grant, so read again until the state explains the conflict.
@@ -39,12 +38,7 @@ extension JobLedger {
                 if outcome.verdict == .lockIsBusy { await Watch.waitForAny(of: watches) }
             }
         }
-        await withTaskCancellationHandler {
-            await isDone.value()
-        } onCancel: {
-            isDone.resolve(())
-        }
-        TimerThread.shared.cancel(timer)
+        await isDone.value(until: .now + limit, isCancellable: true)
         reader.cancel()
         return latest.withLock { $0 }
     }
