@@ -102,7 +102,7 @@ extension LockHistory {
             var changes = client.childrenChanges(of: path).makeAsyncIterator()
             while let names = try await changes.next() {
                 let instant = ContinuousClock.now
-                let names = Set(names.filter { !ChildName.isWitness($0) })
+                let names = Set(names.filter { ChildName($0) != .witness })
                 for name in names.subtracting(known).sorted() {
                     record(.nodeCreated(try path.child(name)), at: instant)
                 }

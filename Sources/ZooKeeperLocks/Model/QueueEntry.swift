@@ -51,7 +51,10 @@ public struct QueueEntry: Hashable, Sendable {
     /// The ``QueueLinks`` of a multi-lock that may have had to wait.
     var links: [NodePath]?
 
-    /// Whether the server hid everything about the znode except its name. See ``fencingToken``.
+    /// Whether the contender left the queue between the listing and the read of its znode.
+    package var hasLeft: Bool = false
+
+    /// Whether only the znode's name is known, because the server hid the rest or the contender ``hasLeft``.
     package var isHidden: Bool { fencingToken.rawValue == 0 }
 
     init(_ name: ContenderName, at node: NodePath, _ stat: Stat, data: [UInt8]?) {

@@ -33,9 +33,7 @@ enum PathAgeCheck {
             let finding = finding(for: path, stat)
             guard stat.numChildren > 0 else { return (finding, []) }
             guard stat.numChildren <= DeadlockCheck.maximumZnodes else { return (finding, nil) }
-            let names = (try? await client.children(path))?.filter {
-                !ChildName.isAnchor($0) && !ChildName.isWitness($0)
-            }
+            let names = (try? await client.children(path))?.filter { ChildName($0).mayHaveContents }
             return (finding, names?.sorted().map { path.appending(unchecked: $0) })
         } catch {
             return (nil, nil)

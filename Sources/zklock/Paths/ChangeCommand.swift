@@ -141,7 +141,7 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         let queue = try? await ZooKeeperClient.withDeadline(.now + .seconds(2)) { () async throws(ZooKeeperError) in
             try await client.queue(of: path)
         }
-        guard let child = queue?.others.last(where: { ![SemaphoreTree.recordName, KeeperChild.name].contains($0) })
+        guard let child = queue?.others.last(where: { ![.permitChanges, .keeper].contains(ChildName($0)) })
         else { return }
         Zklock.printMessage(
             "warning: the paths under \(path), such as '\(child)', were not changed; if they are semaphores, add --recursive"

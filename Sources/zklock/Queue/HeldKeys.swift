@@ -11,8 +11,14 @@ enum HeldKeys {
     /// Returns the names of the children that could be keys.
     static func candidates(in queue: QueueSnapshot) -> [String] {
         guard queue.entries.isEmpty else { return [] }
-        return queue.others.filter {
-            !ChildName.isLasting($0) && !ChildName.isWitness($0)
+        // A key can have the name of a job's record, but every job also has a control znode.
+        let isJob = queue.others.contains(ChildName.jobControl)
+        return queue.others.filter { name in
+            switch ChildName(name) {
+            case .witness, .anchor, .keeper, .permitChanges, .pin: false
+            case .jobNode: !isJob
+            case .doctorLock, .other: true
+            }
         }
     }
 

@@ -136,7 +136,8 @@ struct ListCommand: AsyncParsableCommand {
         } else {
             let others = contents.queue.others
             if others.contains(where: QueueSnapshot.jobNodeNames.contains) { contents.search.possibleJobs = [path] }
-            contents.search.unmatchedWitnesses = others.filter(ChildName.isWitness).map(path.appending(unchecked:))
+            contents.search.unmatchedWitnesses = others.filter { ChildName($0) == .witness }.map(
+                path.appending(unchecked:))
         }
         // Scripts treat every line of plain `--json` as a contender or a held lock.
         guard onlyJobs || !json else { return contents }

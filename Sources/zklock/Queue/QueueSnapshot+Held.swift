@@ -6,7 +6,7 @@ extension QueueSnapshot {
     /// others are already waiting.
     func isHeld(forReaders: Bool) -> Bool {
         // A witness whose contender is missing blocks every new contender.
-        if others.contains(where: ChildName.isWitness) { return true }
+        if others.contains(where: { ChildName($0) == .witness }) { return true }
         guard let holder else { return false }
         switch holder.claim {
         case .exclusive, .write: return true

@@ -169,7 +169,7 @@ enum QueueText {
 
     /// Describes a contender. The text may have control characters, which are replaced when it is printed.
     static func describe(_ entry: QueueEntry) -> String {
-        if entry.isHidden { return "\(entry) (no read permission)" }
+        if entry.isHidden { return "\(entry) (\(entry.hasLeft ? "has left since" : "no read permission"))" }
         // The label of reserved permits says how to remove them.
         let hasPermits = if case .permits = entry.claim { true } else { false }
         return entry.description + (entry.session == 0 && !hasPermits ? " (persistent until deleted manually)" : "")

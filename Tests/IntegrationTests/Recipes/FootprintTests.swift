@@ -101,7 +101,7 @@ import ZooKeeperTestKit
         }
     }
 
-    private static func isAnchor(_ path: String) -> Bool { ChildName.isAnchor(String(path.dropFirst())) }
+    private static func isAnchor(_ path: String) -> Bool { ChildName(String(path.dropFirst())) == .anchor }
 
     /// The server removes one level of containers at each check, so a deeper chain outlasts those of any recipe.
     private func waitForContainerRemoval(_ client: ZooKeeperClient) async throws {

@@ -145,7 +145,6 @@ struct DeadlockSearch {
     {
         // Half of a queue's children are witnesses.
         if let limit, let stat = try await client.exists(path), stat.numChildren / 2 > limit { return nil }
-        // Anchors and witnesses are empty znodes, and they may be unreadable.
-        return try await client.children(path).filter { !ChildName.isAnchor($0) && !ChildName.isWitness($0) }
+        return try await client.children(path).filter { ChildName($0).mayHaveContents }
     }
 }

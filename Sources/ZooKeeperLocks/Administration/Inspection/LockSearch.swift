@@ -142,13 +142,12 @@ enum LockSearch {
         let names = QueueNames(children)
         let znode = VisitedZnode(
             path: path, stat: parent, contenderCount: names.contenders.count,
-            witnessCount: children.count(where: Witness.isWitness),
+            witnessCount: names.witnesses.count,
             reservedPermits: PermitReserve(among: names.contenders).permits)
         let beneath = names.others
             // Skip ZooKeeper's own system znodes.
             .filter { path != .root || $0 != "zookeeper" }
-            // An anchor is an empty znode that only keeps an ACL in use, and it may be unreadable.
-            .filter { !ChildName.isAnchor($0) }
+            .filter { ChildName($0) != .anchor }
             .map { path.appending(unchecked: $0) }
         guard let first = names.contenders.first else { return Finding(znode: znode, beneath: beneath) }
         let remaining = try await QueueReader.firstRemaining(of: names.contenders, at: path, client)

@@ -112,5 +112,6 @@ extension QueueEntry {
     /// Describes a contender of which only the name is known.
     init(withoutRecord name: ContenderName, under path: NodePath) {
         self.init(name, at: path.appending(unchecked: name.string), Stat(), data: nil)
+        hasLeft = true
     }
 }

@@ -20,8 +20,6 @@ package struct SemaphoreTree: Sendable {
 
     private struct MissingRecord: Error {}
 
-    package static var recordName: String { PermitChanges.nodeName }
-
     private let root: NodePath
     private let client: ZooKeeperClient
 

@@ -1,36 +1,51 @@
 import ZooKeeper
 
-/// The names of the children that this package creates under a lock's path, other than contenders and their
-/// witnesses.
+/// What the name of a child of a lock's path says about it, unless it is that of a contender. Parsing does not allocate.
 ///
 /// A ``PathRenewal`` does not replace a path that has any other child, so define a new kind here.
-package enum ChildName {
+package enum ChildName: Sendable {
+    /// A ``Witness``, which contains nothing and may be unreadable.
+    case witness
+    /// An anchor, which contains nothing and may be unreadable.
+    case anchor
+    case keeper
+    case jobNode
+    /// The record of ``PermitChanges``.
+    case permitChanges
+    /// One of the `PathPins`.
+    case pin
+    /// The test lock of `zklock doctor`.
+    case doctorLock
+    /// A key, a stripe or an application's znode.
+    case other
+
     static let jobRecord: String = "schedule"
     static let jobHistory: String = "schedule-history"
-    static let jobControl: String = "schedule-control"
+    package static let jobControl: String = "schedule-control"
     static let jobNodes: [String] = [jobRecord, jobHistory, jobControl]
 
-    /// The prefix of one of the `PathPins`, which a UUID follows.
+    /// A UUID follows this prefix.
     static let pinPrefix: String = "_p_"
-    /// The prefix of the test lock of `zklock doctor`, which a process ID follows.
+    /// A process ID follows this prefix.
     package static let doctorPrefix: String = "doctor-"
 
-    /// Returns whether the child is an anchor, which contains nothing and may be unreadable.
-    package static func isAnchor(_ name: String) -> Bool {
-        name.hasPrefix(NodePath.anchorPrefix) && Int(name.dropFirst(NodePath.anchorPrefix.count)) != nil
+    package init(_ name: String) {
+        func isNumbered(after prefix: String) -> Bool {
+            name.hasPrefix(prefix) && Int(name.dropFirst(prefix.count)) != nil
+        }
+        self =
+            switch name {
+            case _ where Witness.isWitness(name): .witness
+            case _ where isNumbered(after: NodePath.anchorPrefix): .anchor
+            case KeeperChild.name: .keeper
+            case Self.jobRecord, Self.jobHistory, Self.jobControl: .jobNode
+            case PermitChanges.nodeName: .permitChanges
+            case _ where name.hasPrefix(Self.pinPrefix) && name.utf8.count == Self.pinPrefix.count + 36: .pin
+            case _ where isNumbered(after: Self.doctorPrefix): .doctorLock
+            default: .other
+            }
     }
 
-    /// Returns whether the child is a ``Witness``, which contains nothing and may be unreadable.
-    package static func isWitness(_ name: String) -> Bool { Witness.isWitness(name) }
-
-    /// Returns whether the child is one of a job's znodes, a keeper or an anchor.
-    package static func isLasting(_ name: String) -> Bool {
-        jobNodes.contains(name) || name == KeeperChild.name || isAnchor(name)
-    }
-
-    /// Returns whether the child's creator deletes it again soon.
-    static func isTemporary(_ name: String) -> Bool {
-        if name.hasPrefix(pinPrefix), name.utf8.count == pinPrefix.count + 36 { return true }
-        return name.hasPrefix(doctorPrefix) && Int(name.dropFirst(doctorPrefix.count)) != nil
-    }
+    /// Whether a search of a subtree must read the child.
+    package var mayHaveContents: Bool { self != .witness && self != .anchor }
 }

@@ -85,7 +85,7 @@ struct ResultRemoval: Sendable {
             var names = try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
                 () async throws(ZooKeeperError) in
                 // An anchor is an empty znode that only keeps an ACL in use.
-                try await client.children(parent).filter { !ChildName.isAnchor($0) }[...]
+                try await client.children(parent).filter { ChildName($0) != .anchor }[...]
             }
             var count = 0
             // Once another removal has taken over, every further delete would fail.

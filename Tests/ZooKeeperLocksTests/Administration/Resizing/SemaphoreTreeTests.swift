@@ -120,7 +120,7 @@ import ZooKeeperTestKit
             try await change("/t", to: 3, from: 7, client)
             let tree = try SemaphoreTree(NodePath("/t"), client: client)
             let contents = try await tree.search()
-            let record = "/t/\(SemaphoreTree.recordName)"
+            let record = "/t/\(PermitChanges.nodeName)"
             try await client.delete(record)
             _ = try await tree.recordChange(to: 2, replacing: [3], in: contents)
             #expect(try await client.acl(of: record).acl == [.digest(user: "ann", password: "secret")])
@@ -132,10 +132,10 @@ import ZooKeeperTestKit
             try await change("/t/eu", to: 3, from: 7, client)
             let tree = try SemaphoreTree(NodePath("/t"), client: client)
             let contents = try await tree.search()
-            try await client.delete("/t/eu/\(SemaphoreTree.recordName)")
+            try await client.delete("/t/eu/\(PermitChanges.nodeName)")
             try await client.delete("/t/eu")
             _ = try await tree.recordChange(to: 2, replacing: [3], in: contents)
-            #expect(try await client.children("/t") == [SemaphoreTree.recordName])
+            #expect(try await client.children("/t") == [PermitChanges.nodeName])
             let stored = try await client.semaphore("/t/eu/a", permits: 2, replacing: 3)
                 .withPermits { try await client.queue(of: $0.path).permits }
             #expect(stored == 2)

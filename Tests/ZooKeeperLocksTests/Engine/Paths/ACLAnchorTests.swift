@@ -52,7 +52,7 @@ import ZooKeeperTestKit
     private func anchoring(of acl: [ACL], in requests: [Request]) throws -> Int {
         let index = requests.firstIndex { request in
             guard case .create(let path, _, .persistent, acl) = request else { return false }
-            return ChildName.isAnchor(String(path.name))
+            return ChildName(String(path.name)) == .anchor
         }
         return try #require(index)
     }
@@ -173,7 +173,8 @@ import ZooKeeperTestKit
         configuration.credentials = [.digest(user: "shop", password: "test")]
         try await ensemble.with(configuration) { client in
             try await PathRecipe.lock.run(at: "/work", acl: [entry], on: client)
-            #expect(try await client.children(.root).count(where: ChildName.isAnchor) == (entry == .open ? 0 : 1))
+            #expect(
+                try await client.children(.root).count(where: { ChildName($0) == .anchor }) == (entry == .open ? 0 : 1))
         }
         let outside = try await ensemble.with { try await $0.children(Self.folder) }
         #expect(outside.sorted() == ["config", "quota"])
