@@ -37,9 +37,7 @@ extension MachineDriver {
     /// Passes a new listing of a semaphore to the session's services.
     private func share(_ listing: QueueListing, _ stat: Stat, in session: Session) {
         guard let permits = lockQueue.policy.permits else { return }
-        session.services.fronts.record(listing, stat, of: lockQueue.path, permits: permits, in: session)
-        session.services.permitPolling.recordListing(of: lockQueue.pathHash)
-        session.services.permitWaiters.share(listing, permits: permits)
+        session.services.semaphores.record(listing, stat, of: lockQueue.path, permits: permits, in: session)
     }
 
     /// Lists a queue and watches its children.

@@ -34,7 +34,7 @@ final class QueueDriver: MachineDriver {
         var hasRequestedPath: Bool = false
         /// Whether the last entry failed because the key's path exists.
         var hasFoundKeyPath: Bool = false
-        /// The name under which the contender is among its session's ``PermitWaiters``.
+        /// The name under which the contender is in its session's ``SemaphoreTable``.
         var waitingName: String?
     }
 

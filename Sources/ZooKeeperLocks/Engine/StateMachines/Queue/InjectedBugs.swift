@@ -45,6 +45,8 @@ struct InjectedBugs: Hashable, Sendable {
     var ignoresWitnesses: Bool = false
     /// Bug: takes a znode that a new connection cannot find for deleted, although that server may have lost it.
     var trustsMissingNodeAfterReconnect: Bool = false
+    /// Bug: counts a contender as deleted if the probe of its znode fails, although the server may only have been busy.
+    var takesFailedProbeForDeletion: Bool = false
 
     static let none = InjectedBugs()
 

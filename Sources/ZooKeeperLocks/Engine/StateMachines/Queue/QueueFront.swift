@@ -1,11 +1,27 @@
+import ZooKeeper
+
 /// What a session knows of a semaphore's queue: its latest listing, without the contenders that have left since.
 ///
 /// A waiter must count the permits ahead of it after every release. A listing for that has all waiters too, so passing
 /// through a queue would cost traffic that is quadratic in its length. No contender can join ahead of a listed one, so
 /// the session instead *probes* the first contenders, with one request for each that shows whether its znode exists.
 struct QueueFront: Sendable {
+    /// What must be unchanged since the listing. A missing znode proves a deletion only on a server that has listed the
+    /// queue, and a new reserve, which is inserted at the front, also writes to the path.
+    struct Basis: Hashable, Sendable {
+        private let epoch: UInt64
+        private let pathModification: Int64
+
+        /// - Parameter stat: The path's metadata in a response that the connection `epoch` has delivered.
+        init(_ stat: Stat, epoch: UInt64) {
+            self.epoch = epoch
+            pathModification = stat.mzxid
+        }
+    }
+
     /// The requests that replace one listing.
     struct Plan: Sendable {
+        var basis: Basis
         /// The last waiter that needs the result.
         var waiter: ContenderName
         /// The start of the queue, up to the last follower that can be granted permits together with the waiter.
@@ -21,12 +37,14 @@ struct QueueFront: Sendable {
     private static let contendersPerRequest: Int = 16
     private static let bytesPerListedContender: Int = 118
 
+    let basis: Basis
     private let followerCount: Int
     private var contenders: [ContenderName]
 
     /// Returns `nil` if the listing has unmatched witnesses, which only another listing can follow.
-    init?(_ listing: QueueListing, permits: Int) {
+    init?(_ listing: QueueListing, _ basis: Basis, permits: Int) {
         guard listing.unmatchedWitnesses.isEmpty else { return nil }
+        self.basis = basis
         followerCount = min(max(permits, 0), PermitTouch.maximumFollowers)
         contenders = listing.contenders
     }
@@ -47,7 +65,7 @@ struct QueueFront: Sendable {
         let end = contenders.count(before: waiter) + 1
         let front = contenders.prefix(end + followerCount)
         let probed = front.prefix(end) + front.dropFirst(end).filter(isOwn)
-        return Plan(waiter: waiter, contenders: Array(front), probed: Array(probed))
+        return Plan(basis: basis, waiter: waiter, contenders: Array(front), probed: Array(probed))
     }
 
     mutating func remove(_ deleted: Set<ContenderName>) {
@@ -55,5 +73,49 @@ struct QueueFront: Sendable {
         let end = min(contenders.count(before: last) + 1, contenders.count)
         let remaining = contenders[..<end].filter { !deleted.contains($0) }
         contenders.replaceSubrange(..<end, with: remaining)
+    }
+}
+
+extension QueueFront.Plan {
+    /// - Parameter watch: Returns a watch for the path or for a contender up to the waiter, if that needs one.
+    func requests(on path: NodePath, watch: (NodePath) -> WatchID?) -> [Request] {
+        let probes = probed.map { contender -> Request in
+            let node = path.appending(unchecked: contender.string)
+            let reserved = waiter.precedes(contender) ? nil : watch(node)
+            return reserved.map { .get(node, watch: $0) } ?? .exists(node, watch: nil)
+        }
+        // This response follows the others, so they all have the basis that it shows.
+        return probes + [.get(path, watch: watch(path))]
+    }
+
+    /// Returns the contenders that have left, or `nil` if only a listing can show the queue.
+    func deleted(in results: [RequestResult], epoch: UInt64, isWatching: Bool, injectedBugs: InjectedBugs = .none)
+        -> Set<ContenderName>?
+    {
+        guard case .success(.data(_, let stat)) = results.last, QueueFront.Basis(stat, epoch: epoch) == basis else {
+            return nil
+        }
+        var deleted: Set<ContenderName> = []
+        for case (let contender, .failure(let failure)) in zip(probed, results) {
+            switch failure.code {
+            case .noNode,
+                _ where injectedBugs.takesFailedProbeForDeletion:
+                deleted.insert(contender)
+            // Only an existing znode has an ACL, but this one cannot be watched.
+            case .notAuthorized where !isWatching: break
+            default: return nil
+            }
+        }
+        return deleted
+    }
+
+    func listing(without deleted: Set<ContenderName>) -> QueueListing {
+        QueueListing(front: contenders.filter { !deleted.contains($0) })
+    }
+
+    /// Returns whether the result replaces a listing for `caller`. Only a real one shows whether a missing waiter's witness
+    /// remains.
+    func serves(_ caller: ContenderName, with listing: QueueListing) -> Bool {
+        !waiter.precedes(caller) && listing.ahead(of: caller) != nil
     }
 }

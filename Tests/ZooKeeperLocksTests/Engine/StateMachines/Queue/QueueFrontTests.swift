@@ -1,4 +1,5 @@
 import Testing
+import ZooKeeper
 import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
@@ -10,7 +11,7 @@ import ZooKeeperTestKit
     }
 
     private func front(permits: Int, of queue: [ContenderName]) throws -> QueueFront {
-        try #require(QueueFront(QueueListing(queue.map(\.string)), permits: permits))
+        try #require(QueueFront(QueueListing(queue.map(\.string)), .init(Stat(), epoch: 1), permits: permits))
     }
 
     @Test func waiterIsNotReachedIfAListingIsCheaperOrItIsFarBackOrUnknown() throws {
@@ -29,7 +30,7 @@ import ZooKeeperTestKit
 
     @Test func listingWithAnUnmatchedWitnessStartsNoFront() throws {
         let name = try contender(1).string
-        #expect(QueueFront([Witness.name(for: name)], permits: 1) == nil)
+        #expect(QueueFront([Witness.name(for: name)], .init(Stat(), epoch: 1), permits: 1) == nil)
     }
 
     @Test func planProbesTheContendersAheadAndOnlyTheSessionsOwnFollowers() throws {

@@ -1,8 +1,30 @@
 import ZooKeeper
 import _ZooKeeperMutex
 
-/// The requests with which a semaphore's contender wakes the waiters behind it.
+/// The requests with which a semaphore's contender counts the permits ahead of it, and wakes the waiters behind it.
 extension QueueDriver {
+    /// Registers the contender under the name of the znode with which it waits, or removes it if `name` is `nil`.
+    func receiveSharedListings(as name: String?, _ entry: Entry?) {
+        guard lockQueue.policy.isSemaphore, let entry else { return }
+        let previous = withCore { exchange(&$0.driverState.waitingName, with: name) }
+        if name != previous { entry.services.semaphores.rename(entry, from: previous, to: name) }
+    }
+
+    /// Serves a waiter's listing from the front of its semaphore's queue, or calls `listQueue` if that is not possible.
+    func listFront(step: Int, watching: Bool, _ entry: Entry, otherwise listQueue: @escaping @Sendable () -> Void) {
+        let own = withCore { core -> ContenderName? in
+            if case .listing(let own) = core.machine.phase { ContenderName(own.name) } else { nil }
+        }
+        guard let own else { return listQueue() }
+        let onChange: @Sendable () -> Void = { entry.post(.changed(QueueMachine.allChildren, .childrenChanged)) }
+        let watch = watching ? FrontWatch(in: entry.session, onChange: onChange) : nil
+        let call = SemaphoreTable.FrontCall(waiter: own, watch: watch, recordSize: contents.record.count) { [self] in
+            if let front = $0 { return entry.post(.listed(step: step, .success(front))) }
+            if withCore({ $0.machine.step == step }) { listQueue() }
+        }
+        entry.services.semaphores.listFront(of: lockQueue, for: call, in: entry.session)
+    }
+
     /// Wakes the successor of a contender that is granted permits, by writing to the znode without changing its data.
     /// If another client has written to it in the meantime, for example to request a revocation, that data is
     /// preserved.
@@ -47,7 +69,7 @@ extension QueueDriver {
             entry.services.deniedTouches.withLock { $0.insert(lockQueue.pathHash, until: expiry) }
         }
         // The session's own waiters receive the same listing, and touch their znodes themselves.
-        let others = entry.services.permitWaiters.entries.withLock { own in names.filter { own[$0] == nil } }
+        let others = entry.services.semaphores.byPath.withLock { all in names.filter { all[path]?.waiters[$0] == nil } }
         for name in PermitTouch.order(of: others, recordSize: contents.record.count) {
             let node = path.appending(unchecked: name)
             entry.session.submit(.get(node, watch: nil), deadline: deadline) { [self] result in
