@@ -13,7 +13,7 @@ enum QueueOperation: Hashable, Sendable {
 
     /// Returns `nil` if the action does not send a request.
     init?(_ action: QueueMachine.Action) {
-        guard let question = QueueMachine.QueueRequest(action) else { return nil }
+        guard case .send(let question) = action else { return nil }
         self = .ofMachine(question)
     }
 

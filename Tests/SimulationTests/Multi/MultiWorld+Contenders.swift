@@ -193,7 +193,7 @@ extension MultiWorld {
     }
 
     private mutating func perform(_ action: QueueMachine.Action, _ actor: Int, in queue: Int?) {
-        if case .create = action, case .queue(let machine) = actors[actor].machine, setting.hasKeys {
+        if case .send(.create) = action, case .queue(let machine) = actors[actor].machine, setting.hasKeys {
             createPaths(ifAhead: QueueAccess.entry(of: machine), actor)
         }
         if let operation = QueueOperation(action) {

@@ -187,7 +187,7 @@ extension World {
             if case .failed(let failure, let operation) = departure {
                 find("fails: \(failure.code) \(failure.detail) (\(operation))")
             }
-        case .delete(let name, _), .discard(let name):
+        case .send(.delete(let name, _)), .discard(let name):
             if !contender.uuids.contains(where: { ContenderName.isName(name, of: $0) }) {
                 find("deletes \(name), which is not its own")
             }

@@ -137,11 +137,11 @@ extension World {
         recordAvailability(number, after: action)
         let client = contenders[number].client
         let entry = contenders[number].entry
-        if case .create = action { recordUUID(of: number) }
-        if case .create = action, clients[client].renewal?.waiters.isEmpty == false {
+        if case .send(.create) = action { recordUUID(of: number) }
+        if case .send(.create) = action, clients[client].renewal?.waiters.isEmpty == false {
             return post(number, .renewal(queue: 0, .required), of: entry)
         }
-        if case .create = action, clients[client].renewalGate.isClosed(for: Self.path, at: uptime) {
+        if case .send(.create) = action, clients[client].renewalGate.isClosed(for: Self.path, at: uptime) {
             return post(number, .renewal(queue: 0, .gateClosed), of: entry)
         }
         if let operation = QueueOperation(action) {
@@ -157,7 +157,7 @@ extension World {
                 let delete = ServerRequest.delete(Self.path.appending(unchecked: name), version: nil)
                 return submit(delete, for: .contender(number, entry: entry, operation), client)
             }
-            if case .verify = action { reconnectIfLeaseIsStuck(client) }
+            if case .send(.verify) = action { reconnectIfLeaseIsStuck(client) }
             let leaves = recordDeleteSent(client, number, operation)
             return submit(request, for: .contender(number, entry: entry, operation), client, leaves: leaves)
         }

@@ -178,8 +178,8 @@ extension SmallWorld {
         note("c\(number) -> \(action)")
         if contenders[number].hasEnded { report("c\(number) has already ended, but requests \(action)") }
         let client = contenders[number].client
-        if number == omitsRecord, case .delete(let name, recordingAt: _?) = action {
-            return perform(number, .delete(name))
+        if number == omitsRecord, case .send(.delete(let name, recordingAt: _?)) = action {
+            return perform(number, .send(.delete(name)))
         }
         if let operation = QueueOperation(action) {
             var clientRequest = SmallRequest(

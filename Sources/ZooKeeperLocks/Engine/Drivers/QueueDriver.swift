@@ -92,12 +92,8 @@ final class QueueDriver: MachineDriver {
     }
 
     func perform(_ action: consuming QueueMachine.Action, of entry: Entry?) {
-        // Each branch consumes the action. Using it again inside the switch would copy it.
-        if action.isRequest {
-            if let request = QueueMachine.QueueRequest(consume action), let entry { send(request, entry) }
-            return
-        }
         switch consume action {
+        case .send(let request): if let entry { send(request, entry) }
         case .notifyPosition(let own, let view):
             // Only a contender that has to wait needs the listings of other waiters.
             receiveSharedListings(as: view.grantCondition == .now ? nil : own.name, entry)
@@ -131,10 +127,6 @@ final class QueueDriver: MachineDriver {
         case .pause(let length, let step): pause(length, of: entry, .paused(step: step))
         case .recordHead(let record): write(record, in: 0, entry)
         case .renewal(let action): performRenewal(action, of: 0, entry)
-        case .create, .list, .listAndWatch, .createParents, .watch, .readParent, .touch, .replace, .verify, .flush,
-            .readNode, .delete:
-            // Requests have been sent above.
-            break
         case .positionLost:
             // This action occurs only when the machine handles one queue of a ``MultiLockMachine``.
             break

@@ -63,9 +63,7 @@ extension ClaimedBatch {
             if session.leaseValidity.isValid(at: .now) { break }
             guard ContinuousClock.now < deadline else { return RequestFailure(.requestTimedOut) }
             do {
-                // One quorum write confirms another only if they are this far apart; see `LeaseClock.writeSpacing`.
-                let writeSpacing = session.timeout / 12
-                try await Task.sleep(for: writeSpacing)
+                try await Task.sleep(for: session.timeout.writeSpacing)
             } catch {
                 return RequestFailure(.cancelled)
             }

@@ -9,7 +9,7 @@ struct ItemClaim: Sendable {
         case next(after: Int32)
         case createParents
         case readRecord
-        /// Check whether our marker exists. The check is a write; see ``QueueMachine/Action/flush(step:)``.
+        /// Check whether our marker exists. The check is a write; see ``QueueMachine/QueueRequest/flush(step:)``.
         case check
         /// Read the record written by the transaction that created our marker.
         case readOwnRecord

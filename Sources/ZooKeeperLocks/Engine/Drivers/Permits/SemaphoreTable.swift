@@ -74,16 +74,21 @@ final class SemaphoreTable: Sendable {
     private func poll(_ session: Session) {
         isPolling.withLock { $0 = false }
         let all = byPath.withLock { semaphores in
-            defer { for path in Array(semaphores.keys) { semaphores[path]?.wasListed = false } }
-            return semaphores.values.map { ($0.waiters.values.map(\.driver), $0.wasListed, $0.polledChange) }
+            let all = Array(semaphores.values)
+            for (path, semaphore) in semaphores where semaphore.wasListed {
+                semaphores[path]?.wasListed = false
+                semaphores[path]?.polledChange = nil
+            }
+            return all
         }
         guard !all.isEmpty else { return }
         schedulePoll(in: session)
         guard session.connectionStatus == .connected else { return }
         // The first waiter watches the whole queue, and shares its listings.
-        let quiet = all.filter { drivers, wasListed, _ in !wasListed && !drivers.contains(where: \.isNextInLine) }
-        for (drivers, _, change) in quiet.shuffled().prefix(Self.maximumPolls) {
-            list(drivers[0].lockQueue, ifChangedSince: change, in: session)
+        let quiet = all.filter { !$0.wasListed && !$0.waiters.values.contains(where: \.driver.isNextInLine) }
+        for semaphore in quiet.shuffled().prefix(Self.maximumPolls) {
+            guard let queue = semaphore.waiters.first?.value.driver.lockQueue else { continue }
+            list(queue, ifChangedSince: semaphore.polledChange, in: session)
         }
     }
 

@@ -71,7 +71,7 @@ struct MultiLockMachine: Sendable {
         case createParents(step: Int)
         /// Read the ID of the transaction that created the znode.
         case readCzxid(Node, step: Int)
-        /// Send a quorum write that changes nothing. See ``QueueMachine/Action/flush(step:)``.
+        /// Send a quorum write that changes nothing. See ``QueueMachine/QueueRequest/flush(step:)``.
         case flush(step: Int)
         /// Leave the znodes of a lost entry that were not found in these queues to ``LeftoverNodes``.
         case abandonCreate(prefix: String, queues: [Int])

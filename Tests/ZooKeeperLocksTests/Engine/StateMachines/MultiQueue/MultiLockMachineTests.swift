@@ -159,7 +159,7 @@ import ZooKeeper
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([Harness.name(9)])))
         #expect(actions == [.readCzxid(Node(queue: 0, name: Harness.name(5)), step: 3)])
         let placed = machine.handle(.czxidRead(step: 3, .success((Self.czxid, true))))
-        #expect(placed.contains { if case .inQueue(0, .watch) = $0 { true } else { false } })
+        #expect(placed.contains { if case .inQueue(0, .send(.watch)) = $0 { true } else { false } })
         #expect(machine.heads == [1])
     }
 

@@ -19,7 +19,7 @@ import ZooKeeper
         var harness = entered()
         let actions = harness.send(.created(.success(own), isFirst: true))
         #expect(actions.contains(.grant(own)))
-        #expect(!actions.contains { if case .list = $0 { true } else { false } })
+        #expect(!actions.contains { if case .send(.list) = $0 { true } else { false } })
         let released = harness.send(.release)
         #expect(released.contains(.delete(own.name)))
         #expect(harness.machine.firstNode?.string == own.name)

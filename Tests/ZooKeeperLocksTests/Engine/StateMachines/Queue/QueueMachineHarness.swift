@@ -101,3 +101,21 @@ struct Harness {
         actions.compactMap { if case .reportExit(let reason, _) = $0 { reason } else { nil } }
     }
 }
+
+/// Shorthands for the expected requests.
+extension QueueMachine.Action {
+    static func create(prefix: String) -> Self { .send(.create(prefix: prefix)) }
+    static func list(step: Int) -> Self { .send(.list(step: step)) }
+    static func listAndWatch(step: Int) -> Self { .send(.listAndWatch(step: step)) }
+    static func createParents(step: Int) -> Self { .send(.createParents(step: step)) }
+    static func watch(_ name: String) -> Self { .send(.watch(name)) }
+    static func readParent(step: Int) -> Self { .send(.readParent(step: step)) }
+    static func touch(_ name: String) -> Self { .send(.touch(name)) }
+    static func replace(_ name: String, with reader: String) -> Self { .send(.replace(name, with: reader)) }
+    static func verify(_ own: QueueMachine.OwnNode, step: Int) -> Self { .send(.verify(own.name, step: step)) }
+    static func flush(step: Int) -> Self { .send(.flush(step: step)) }
+    static func readNode(_ name: String, step: Int) -> Self { .send(.readNode(name, step: step)) }
+    static func delete(_ name: String, recordingAt: Int32? = nil) -> Self {
+        .send(.delete(name, recordingAt: recordingAt))
+    }
+}

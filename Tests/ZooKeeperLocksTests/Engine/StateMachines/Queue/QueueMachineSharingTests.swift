@@ -82,7 +82,9 @@ import ZooKeeper
         #expect(harness.actions.last == .listAndWatch(step: 2))
         let own = name(5, single, isOwn: true)
         #expect(
-            harness.list(.success(holders + [own])).contains { if case .listAndWatch = $0 { true } else { false } }
+            harness.list(.success(holders + [own])).contains {
+                if case .send(.listAndWatch) = $0 { true } else { false }
+            }
                 == false)
         // The event does not say what changed, so the queue is listed, without a watch that could be left behind.
         #expect(harness.send(.changed(QueueMachine.allChildren, .childrenChanged)) == [.list(step: 3)])

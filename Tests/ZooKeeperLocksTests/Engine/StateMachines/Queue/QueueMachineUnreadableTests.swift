@@ -74,7 +74,7 @@ import ZooKeeper
 extension QueueMachine.Action {
     fileprivate var lists: Bool {
         switch self {
-        case .list, .listAndWatch: true
+        case .send(.list), .send(.listAndWatch): true
         default: false
         }
     }
