@@ -25,6 +25,17 @@ extension MachineDriver {
         }
     }
 
+    /// Lists a queue for its machine.
+    func list(_ queue: Int, step: Int, _ entry: Entry) {
+        let path = path(ofQueue: queue)
+        // The final listing can share one that is already in flight. The next listing would be sent after the delete, and
+        // so would not include our znode.
+        let isFinal = step == QueueMachine.refreshPositionStep
+        list(path, joining: isFinal, after: isFinal ? nil : checkPrivacy(of: [path], entry), entry) {
+            .inQueue(queue, .listed(step: step, $0))
+        }
+    }
+
     /// Parses a response that the session is delivering. The first of its receivers also shares it.
     func read(_ children: ChildList, in session: Session) -> QueueListing {
         children.read { names in

@@ -12,6 +12,10 @@ extension MultiLockMachine {
             return
         case .waiting, .verifying, .awaitingRetry(.verify), .delayed(.verify):
             exitReason = reason
+            // As in a single queue, a last listing shows a caller that has timed out who is ahead by now.
+            if reason == .timedOut, isConnected, let queue = blockingQueue {
+                actions.append(.inQueue(queue, .send(.list(step: QueueMachine.refreshPositionStep))))
+            }
             leave(nodes)
         case .readingCzxid(let names, _):
             exitReason = reason
@@ -55,10 +59,19 @@ extension MultiLockMachine {
         if !isConnected { reportExit() }
     }
 
+    private var blockingQueue: Int? { queues.indices.first { !heads.contains($0) } }
+
+    mutating func positionRefreshed(in queue: Int, _ listing: QueueListing) {
+        guard case .leaving = phase, let own = pendingDeletes.first(where: { $0.queue == queue }),
+            let ahead = QueueView(listing, own: ContenderName(own.name), policy: policy, injectedBugs: .none)?.summary
+        else { return }
+        lastKnownPosition = (queue, ahead)
+    }
+
     /// Records the contender's position, to report to a caller that does not get the lock.
     private mutating func recordPosition() {
-        guard let queue = exitQueue ?? queues.indices.first(where: { !heads.contains($0) }),
-            queues.indices.contains(queue), let ahead = queues[queue].lastKnownPosition
+        guard let queue = exitQueue ?? blockingQueue, queues.indices.contains(queue),
+            let ahead = queues[queue].lastKnownPosition
         else { return }
         lastKnownPosition = (queue, ahead)
     }

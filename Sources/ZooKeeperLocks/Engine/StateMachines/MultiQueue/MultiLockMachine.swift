@@ -246,6 +246,8 @@ struct MultiLockMachine: Sendable {
         case .verified(self.step, let result): verified(result)
         case .removedAll(let result): removedAll(result)
         case .removed(let node): removed(node)
+        case .inQueue(let queue, .listed(QueueMachine.refreshPositionStep, .success(let listing))):
+            positionRefreshed(in: queue, listing)
         case .inQueue(let queue, let event): forward(event, to: queue)
         case .leaseEnded(let reason): leaseEnded(reason)
         case .paused(let step): paused(step)
