@@ -12,9 +12,6 @@ public enum Terminal {
         }
     }
 
-    /// Whether standard output is a terminal.
-    public static var isInteractive: Bool { isatty(STDOUT_FILENO) == 1 }
-
     /// The current size of the terminal on standard output, or 80 × 24 if it is unknown.
     public static var size: Size {
         let size = reportedSize(of: STDOUT_FILENO)

@@ -46,8 +46,8 @@ enum PathAgeCheck {
         guard used >= SequenceNumber.renewalPoint else { return nil }
         return .warning(
             "\(path) has used \(used * 100 / Int64(Int32.max))% of its sequence numbers",
-            "for a lock, upgrade its services to 0.8.0 and check their logs for 'cannot renew'; at 100%, earlier versions "
-                + "grant it to several clients. For a parent of keys or claims, stop its clients, delete it with any '%acl-N' "
+            "for a lock, check its services' logs for 'cannot renew'. "
+                + "For a parent of keys or claims, stop its clients, delete it with any '%acl-N' "
                 + "anchors once it has no other children, and recreate a parent of keys with its ACL; at 100%, "
                 + "each new child causes a digest mismatch on the servers")
     }

@@ -76,7 +76,7 @@ struct JobPauseCommand: AsyncParsableCommand {
         abstract: "Stop a job from running on its schedule until it is resumed.",
         discussion: """
             The pause is stored on the servers, so it survives restarts. A run that is in progress continues, and \
-            `zklock job run` still works. Instances of version 0.3.0 ignore the pause.
+            `zklock job run` still works.
             """)
 
     @OptionGroup var job: JobOptions
@@ -98,9 +98,6 @@ struct JobPauseCommand: AsyncParsableCommand {
         }
         let isRunning = status.runs.first?.outcome == .running
         job.report("paused" + (isRunning ? "; the run in progress continues, unless you use zklock job stop" : ""))
-        if status.hasOlderInstance {
-            job.report("warning: the latest run was made by version 0.3.0, which ignores the pause")
-        }
     }
 }
 

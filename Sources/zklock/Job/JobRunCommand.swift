@@ -89,16 +89,11 @@ struct JobRunCommand: CleansUp {
         guard let run else {
             let fate = try await control.status()?.request == nil ? "was withdrawn" : "stays pending for another caller"
             job.report(
-                "no instance started the run within \(timeout.brief), and the request \(fate); \(advice(status))")
+                "no instance started the run within \(timeout.brief), and the request \(fate); check that an instance "
+                    + "of the application is running, and that the job's lock is free")
             return ExitStatus.notObtained.rawValue
         }
         if run.outcome != .running { job.report(JobText.outcome(run)) }
         return [.running, .succeeded].contains(run.outcome) ? 0 : 1
-    }
-
-    private func advice(_ status: JobStatus) -> String {
-        status.schedule == nil || status.hasOlderInstance
-            ? "instances of version 0.3.0 ignore requests, so check that a newer one is running"
-            : "check that an instance of the application is running, and that the job's lock is free"
     }
 }

@@ -10,8 +10,7 @@ struct JobStopCommand: AsyncParsableCommand {
         discussion: """
             An application cancels the job's body. `zklock run --once-per` stops its command as for a lost lock, and \
             exits with 123. Later periods and a pending request still run, unless you first pause the job and \
-            withdraw the request. A run on version 0.4.0 or earlier \
-            cannot be stopped.
+            withdraw the request.
 
             Exit status: 0 if the run has ended or none was in progress; 124 if it has not ended in time; 125 if it \
             cannot be stopped; 64 for a usage error.

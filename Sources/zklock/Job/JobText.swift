@@ -29,7 +29,7 @@ enum JobText {
     static func page(_ status: JobStatus, at path: NodePath, now: Date = Date()) -> String {
         let schedule = status.schedule.map { $0 + (status.isExternal ? ", started by zklock run --once-per" : "") }
         var rows = [
-            ["Job:", path.string], ["Schedule:", schedule ?? "unknown, because only version 0.3.0 has run the job"],
+            ["Job:", path.string], ["Schedule:", schedule ?? "unknown"],
             ["State:", status.pause.map(describe) ?? "active"],
             [status.isExternal ? "Next period:" : "Next run:", nextRun(status, now: now)],
         ]

@@ -14,7 +14,7 @@ struct DeadlocksCommand: AsyncParsableCommand {
             Exit status: 1 if a deadlock was found, 0 if not, 125 if the search failed, 64 for a usage error. Paths \
             that you have no permission to read are reported on standard error.
 
-            Only nested `zklock run` commands and nested withLock calls of version 0.3.0 or later are detected.
+            Only nested `zklock run` commands and nested withLock calls are detected.
 
             Examples:
               zklock deadlocks /locks

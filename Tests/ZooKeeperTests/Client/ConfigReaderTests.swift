@@ -33,7 +33,7 @@ import ZooKeeper
 
     @Test(arguments: [
         "SERVERS", "SESSION_TIMEOUT", "SESSION_FILE", "TRANSPORT", "USER", "PASSWORD", "TLS_CA", "TLS_ENABLED",
-        "SASL_MECHANISM", "WAITING_LIMIT", "BEHAVIOR_VERSION",
+        "SASL_MECHANISM", "WAITING_LIMIT",
     ])
     func windowsLineEndsAreNamedWithoutQuotingLaterLines(name: String) {
         var variables = ["ZOOKEEPER_SERVERS": "127.0.0.1:1"]
@@ -70,14 +70,6 @@ import ZooKeeper
     func quoteOrCommentNeverBecomesPartOfAChroot(servers: String, cause: String) {
         let error = #expect(throws: ZooKeeperError.self) { try read(["ZOOKEEPER_SERVERS": servers]).validate() }
         #expect(error?.detail.contains(cause) == true)
-    }
-
-    @Test func onlyTheBehaviorVersionOfTheReleasedManualIsAccepted() throws {
-        for value in ["v4", "V4", 4] as [ConfigValue] { _ = try read("behavior.version", value) }
-        for value in ["v1", "v2", 2, "v3", "v99", "", true] as [ConfigValue] {
-            let error = #expect(throws: ZooKeeperError.self) { try read("behavior.version", value) }
-            #expect(error?.code == .invalidArgument && error?.detail.contains("CHANGELOG.md") == true)
-        }
     }
 
     @Test func waitingLimitCanBeRemoved() throws {

@@ -46,7 +46,7 @@ extension Deadlock: CustomStringConvertible {
 /// - A task that waits for a lock with per-process fairness, because the tasks share one record. A task that holds a
 ///   turn and waits for another kind of lock is covered.
 /// - A wait in a Swift application for which the only enclosing lock is that of the `zklock run` that started it.
-/// - A nested wait in another library, or in 0.1.0 or 0.2.0 of this one.
+/// - A nested wait in another library.
 /// - A lock outside the searched path, in another ensemble, or without read permission.
 /// - A wait for something other than a lock's queue, such as a database row.
 /// - A task that holds more than about a hundred locks, or waits for a very large multi-lock.

@@ -20,7 +20,7 @@ extension JobControl {
     /// - Returns: The run, or `nil` if none was in progress. Its outcome is `running` if it has not ended in time, and
     ///   `succeeded` if the body returned before its instance received the stop.
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``, `invalidArgument` if the run's
-    ///   instance has version 0.4.0 or earlier, or `dataTooLarge`. After a connection error, the stop may be stored.
+    ///   instance does not accept stops, or `dataTooLarge`. After a connection error, the stop may be stored.
     @discardableResult
     public func stop(reason: String, by user: String? = nil, timeout: Duration = .seconds(30))
         async throws(ZooKeeperError) -> JobRun?
@@ -69,7 +69,7 @@ extension JobControl {
             guard attempt.acceptsStop == true else {
                 throw error(
                     .invalidArgument, "stop",
-                    "the run on \(attempt.owner) cannot be stopped, because that process has version 0.4.0 or earlier; "
+                    "the run on \(attempt.owner) cannot be stopped, because that process does not watch for a stop; "
                         + "pause the job, and then break its lock")
             }
             let changed = attempt.stopped(attempt.stop ?? stop)

@@ -43,7 +43,7 @@ public struct JobControl: Sendable {
     /// Pauses the job until ``resume()`` is called, even if all instances and servers restart.
     ///
     /// When this method returns, no further scheduled attempt starts. A run that is in progress continues, and
-    /// requested runs still start. Instances of version 0.3.0 ignore the pause.
+    /// requested runs still start.
     ///
     /// - Parameters:
     ///   - reason: Why the job is paused, in at most 1,024 bytes. It replaces the reason of an earlier pause.

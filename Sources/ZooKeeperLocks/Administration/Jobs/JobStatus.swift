@@ -33,7 +33,7 @@ public struct JobStatus: Hashable, Sendable {
         public var scheduledTime: Date?
     }
 
-    /// A human-readable description of the schedule, or `nil` if only version 0.3.0 has run the job.
+    /// A human-readable description of the schedule, or `nil` if no instance has published it.
     public var schedule: String?
     /// The start of the next period, or `nil` if there is none or the schedule is unknown.
     ///
@@ -54,8 +54,6 @@ public struct JobStatus: Hashable, Sendable {
     package var nextDelay: Int64?
     /// Whether another scheduler, such as cron, starts the runs.
     package var isExternal: Bool
-    /// Whether version 0.3.0 made the latest attempt.
-    package var hasOlderInstance: Bool
 
     init(_ state: JobState, runs: [JobRun]) {
         let control = state.control.value
@@ -68,7 +66,6 @@ public struct JobStatus: Hashable, Sendable {
         }
         self.runs = runs
         isExternal = control?.timetable?.isExternal ?? false
-        hasOlderInstance = state.attempts.last?.isFromOlderVersion ?? false
     }
 }
 

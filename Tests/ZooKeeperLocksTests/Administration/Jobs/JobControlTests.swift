@@ -227,7 +227,6 @@ import ZooKeeperTestKit
         try await job.operate { control in
             try await job.clock.advance(to: january(16, 9))
             try await job.storeRecordOfOlderVersion(for: january(17, 2))
-            #expect(try await control.status()?.hasOlderInstance == true)
             try await job.clock.advance(to: january(18, 9))
             let runs = try #require(try await control.status()?.runs)
             #expect(runs.map(\.scheduledTime) == (9...18).reversed().map { january($0, 2) })
