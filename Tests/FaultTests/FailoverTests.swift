@@ -204,7 +204,7 @@ extension FaultTests {
                     try await Task.sleep(for: .seconds(pause))
                     for member in ensemble.members { try member.resume() }
                     for _ in 0..<2 { try await holders.waitForRenewal() }
-                    let probes = holders.clients.map { $0.keeper.failover.closedProbeCount }
+                    let probes = holders.clients.map { $0.keeper.failover.closedTemporaryCount }
                     print("\(count) clients opened \(probes.reduce(0, +)) probes during a pause of \(pause) s")
                     #expect(probes.max() == 1, .timing)
                     #expect(holders.clients.allSatisfy { $0.keeper.currentSession?.epoch == 1 }, .timing)

@@ -4,7 +4,7 @@ public import ZooKeeper
 public struct QueueEntry: Hashable, Sendable {
     /// The library whose znode naming scheme a contender uses.
     public enum Naming: Hashable, Sendable {
-        /// The scheme of Apache Curator and this library: `_c_<uuid>-lock-<number>`, or the same with another marker in
+        /// The scheme of Apache Curator and this library: `_c_<uuid>-lock-<number>`, or the same with another text in
         /// place of `lock`.
         case curator
         /// The scheme of go-zookeeper: `_c_<32 digits>-lock-<number>`.

@@ -43,11 +43,11 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
     }
 
     /// The data that Curator writes to request revocation.
-    static let curatorRevokeMarker = [UInt8]("__REVOKE__".utf8)
+    static let curatorRevokeData = [UInt8]("__REVOKE__".utf8)
 
     /// Parses the request in a contender's data. Returns `nil` if there is none.
     init?(contenderData data: [UInt8]) {
-        if data == Self.curatorRevokeMarker {
+        if data == Self.curatorRevokeData {
             self.init()
         } else if let request = Owner(data)?.revocation {
             self = request
@@ -71,7 +71,7 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
         // A Curator contender has empty data if and only if it was made revocable. Contenders from kazoo and
         // go-zookeeper can also have empty data, but they never read it.
         let isRevocableCuratorLock = data.isEmpty && naming == .curator
-        if isRevocableCuratorLock || data == Self.curatorRevokeMarker { return Self.curatorRevokeMarker }
+        if isRevocableCuratorLock || data == Self.curatorRevokeData { return Self.curatorRevokeData }
         guard Owner(data) != nil, var record = try? JSONDecoder().decode([String: JSONValue].self, from: Data(data))
         else { return nil }
         record["revocation"] = .object(

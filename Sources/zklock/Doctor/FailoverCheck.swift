@@ -180,9 +180,9 @@ struct FailoverCheck {
     private func survives(_ holder: Holder, afterSyncTimeout wait: Duration?) -> Bool {
         let step = holder.step(tick: configuredTick)
         let available = holder.available(tick: configuredTick)
-        // During the election, the probe can spend one attempt on the old leader.
+        // During the election, the temporary session can spend one attempt on the old leader.
         let start = wait.map { $0 + snapshot + min(step, .seconds(1)) * 1.5 } ?? step
-        // The probe connects and commits twice, and then the session connects and commits.
+        // The temporary session connects and commits twice, and then the session connects and commits.
         return max(start, step) + step / 2 + handshake * 2 + write * 3 <= available
     }
 

@@ -131,7 +131,7 @@ import ZooKeeperTestKit
     /// Returns a client whose session has completed its handshake.
     private static func connectedSession(to servers: String) async throws -> ZooKeeperClient {
         var configuration = ZooKeeperClient.Configuration.quiet(servers)
-        // The peer responds to no request, and a probe would be another connection.
+        // The peer responds to no request, and a temporary session would be another connection.
         configuration.failsOverEarly = false
         let client = try ZooKeeperClient(configuration)
         let session = try await client.keeper.session("test", until: .now + .seconds(60))

@@ -94,7 +94,7 @@ import ZooKeeperTestKit
                 let session = client.sessionID
                 try await old.kill()
                 _ = await first(of: client.states) { $0 == .suspended }
-                // The client starts a probe session after three quarters of the session timeout.
+                // The client starts a temporary session after three quarters of the session timeout.
                 try await Task.sleep(for: client.sessionTimeout * 2)
                 try await client.updateServers(new.connectString)
                 try await expectRecovery(client, after: session)

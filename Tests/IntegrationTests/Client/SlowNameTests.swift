@@ -152,7 +152,7 @@ import _ZooKeeperMutex
             try await keeper.firstConnection()
             let bridge = try #require(keeper.currentSession?.transport.network)
             let states = keeper.broadcast.states()
-            // A session that cannot reach any server is ended only after a probe session has connected.
+            // A session that cannot reach any server is ended only after a temporary session has connected.
             bridge.suspendConnection()
             _ = await first(of: states) { $0 == .expired }
             _ = await first(of: states) { $0 == .connected }

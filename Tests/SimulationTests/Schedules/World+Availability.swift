@@ -44,7 +44,7 @@ extension World {
     mutating func observeChecks() {
         for number in checks.keys
         where blocker(of: contenders[number].machine.policy, checker.queue) != nil
-            || checker.queue.contains(where: \.isRenewalMarker)
+            || checker.queue.contains(where: \.isRenewer)
         {
             let owner = contenders.indices.first { checker.queue[0].string.hasPrefix("_c_c\($0)e") }
             if checker.queue.count > 1 || owner.map(takesTurns) != true { checks[number]?.isJustified = true }

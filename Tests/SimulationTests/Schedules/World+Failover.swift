@@ -34,7 +34,7 @@ extension World {
         model.resume(queue, of: member)
     }
 
-    /// Drops a connection whose handshake or oldest request is overdue. A real client also requires a successful probe,
+    /// Drops a connection whose handshake or oldest request is overdue. A real client also requires a successful temporary session,
     /// and tries the abandoned server last. Safety must not depend on either, so this client moves more freely.
     mutating func leaveSilentServer(_ number: Int) {
         let client = clients[number]

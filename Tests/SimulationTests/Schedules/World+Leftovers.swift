@@ -35,7 +35,7 @@ extension World {
             switch action {
             case .send(let query):
                 if case .delete(let removal) = query, case .some(nil) = removal.context,
-                    ContenderName(String(removal.node.name))?.isRenewalMarker != true,
+                    ContenderName(String(removal.node.name))?.isRenewer != true,
                     !checker.abandonedPrefixes.contains(where: { removal.node.name.hasPrefix($0) })
                 {
                     checker.report("client \(number) removes \(removal.node), which was not abandoned")

@@ -45,8 +45,8 @@ extension World {
             clients[client].renewal = renewal
             eventQueue.add(.renewalRequests(client: client, round: renewal.round), at: now + pause.milliseconds)
         case .finish(let outcome):
-            if case .created(let node) = renewal.attempt.marker { postToLeftovers(client, .discarded(node, nil)) }
-            if case .unknown(let prefix) = renewal.attempt.marker { postToLeftovers(client, .abandoned(prefix, nil)) }
+            if case .created(let node) = renewal.attempt.renewer { postToLeftovers(client, .discarded(node, nil)) }
+            if case .unknown(let prefix) = renewal.attempt.renewer { postToLeftovers(client, .abandoned(prefix, nil)) }
             if case .impossible(let text) = outcome {
                 checker.report("client \(client) cannot renew the path: \(text)")
             }

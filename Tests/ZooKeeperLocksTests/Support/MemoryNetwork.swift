@@ -17,7 +17,7 @@ final class MemoryNetwork: Sendable {
         model.startTime = Int64(Date().timeIntervalSince1970 * 1000)
         return MemoryRuntime(model)
     }()
-    /// Each network has its own port, because clients of the same addresses share their probes.
+    /// Each network has its own port, because clients of the same addresses share their temporary sessions.
     private let port = lastPort.add()
     private let stalled = Locked<Set<String>>([])
 

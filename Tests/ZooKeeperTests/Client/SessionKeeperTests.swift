@@ -108,7 +108,7 @@ import _ZooKeeperMutex
             transport.breakConnection()
             _ = await first(of: states) { $0 == .expired }
             _ = await first(of: states) { $0 == .connected }
-            // The client needs time to start a probe session, compare the two sessions and replace the old one.
+            // The client needs time to start a temporary session, compare the two sessions and replace the old one.
             #expect(ContinuousClock.now - start >= .milliseconds(1500))
             #expect(others.value == 2)
             #expect(client.sessionID == 1002)
@@ -130,7 +130,7 @@ import _ZooKeeperMutex
     }
 
     @Test func sessionThatReconnectsDuringProbeIsKept() async throws {
-        // The server accepts the original session again after it has responded to the probe session.
+        // The server accepts the original session again after it has responded to the temporary session.
         let reconnect: @Sendable (ScriptedTransport) -> Void = { $0.connect() }
         try await Self.withRejectedSession(onResponse: reconnect) { client, transport, others in
             let states = client.states

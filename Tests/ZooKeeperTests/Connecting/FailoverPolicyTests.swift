@@ -11,28 +11,28 @@ import Testing
 
     /// - Parameters:
     ///   - responses: When the session's own server responds. The last response is that of the heartbeat.
-    ///   - connectsAt: When the other servers start to accept probes.
-    ///   - commit: Returns when a commit that a probe sends at the given time completes, or `nil` if it fails.
+    ///   - connectsAt: When the other servers start to accept temporary sessions.
+    ///   - commit: Returns when a commit that a temporary session sends at the given time completes, or `nil` if it fails.
     private func run(
         available: Int = 3400, responses: [Int] = [8000], connectsAt: Int = 0, commit: (Int) -> Int? = { $0 + 10 }
     ) -> Outcome {
         func instant(_ time: Int) -> Uptime { .origin + .milliseconds(time) }
         var (policy, outcome, now, pending) = (FailoverPolicy(jitter: 0), Outcome(), 0, Int?.none)
-        var isProbeOpen = false
+        var isTemporaryOpen = false
         while true {
             let silence = Session.Silence(
                 start: instant(responses.last { $0 <= now } ?? 0), deadline: instant(available), timeout: .seconds(12))
             let isSilent = outcome.move == nil && responses.contains { $0 > now }
             switch policy.nextAction(at: instant(now), during: isSilent ? silence : nil) {
-            case .openProbe:
-                #expect(!isProbeOpen)
-                isProbeOpen = true
+            case .openTemporary:
+                #expect(!isTemporaryOpen)
+                isTemporaryOpen = true
                 outcome.probes.append(now)
                 pending = max(now, connectsAt)
-            case .commitOnProbe:
+            case .commitOnTemporary:
                 pending = commit(now)
-                if pending == nil { policy.recordProbeFailure() }
-            case .closeProbe: (pending, isProbeOpen) = (nil, false)
+                if pending == nil { policy.recordTemporaryFailure() }
+            case .closeTemporary: (pending, isTemporaryOpen) = (nil, false)
             case .move: outcome.move = now
             case .wait(let due?):
                 now = min(max(now + 1, Int((due - .origin).milliseconds)), pending ?? .max)
@@ -41,7 +41,7 @@ import Testing
                     policy.recordConnection()
                 }
             case .wait(nil):
-                #expect(!isProbeOpen)
+                #expect(!isTemporaryOpen)
                 return outcome
             }
         }
@@ -59,17 +59,17 @@ import Testing
             policy.nextAction(at: time(seconds), during: silence)
         }
         // The silence is noticed half a second late.
-        #expect(action(at: 1.5) == .openProbe(limit: .seconds(1), isRetry: false))
+        #expect(action(at: 1.5) == .openTemporary(limit: .seconds(1), isRetry: false))
         policy.recordConnection()
         for seconds in [1.5, 2] {
-            #expect(action(at: seconds) == .commitOnProbe)
+            #expect(action(at: seconds) == .commitOnTemporary)
             policy.recordCommit(at: time(seconds))
         }
-        #expect([action(at: 2), action(at: 2)] == [.move, .closeProbe])
+        #expect([action(at: 2), action(at: 2)] == [.move, .closeTemporary])
         silence.start = time(2)
         #expect(action(at: 4) == .wait(until: time(14)))
         silence.deadline = time(6)
-        #expect(action(at: 4) == .openProbe(limit: .seconds(1), isRetry: false))
+        #expect(action(at: 4) == .openTemporary(limit: .seconds(1), isRetry: false))
     }
 
     @Test func promptHeartbeatCausesNoProbe() { #expect(run(responses: [800]) == Outcome()) }

@@ -6,7 +6,7 @@ import _ZooKeeperMutex
 /// All names are resolved concurrently, so that a slow one does not delay a connection, and repeatedly, because servers can
 /// move. A result never ends a connection, and a failed lookup keeps the name's previous addresses.
 final class ServerDirectory: Sendable {
-    enum ProbePurpose: Sendable { case failover, rejection }
+    enum Purpose: Sendable { case failover, rejection }
 
     private struct State {
         var servers: ConnectString
@@ -18,7 +18,7 @@ final class ServerDirectory: Sendable {
         var lastRefresh: Uptime?
         /// Whether the next session is waiting for its first address.
         var isResolving = false
-        var probes: [ProbePurpose: SessionReference] = [:]
+        var temporaries: [Purpose: SessionReference] = [:]
     }
 
     let chroot: NodePath
@@ -105,13 +105,13 @@ final class ServerDirectory: Sendable {
         recordAddresses([:])
     }
 
-    /// Keeps the addresses of a temporary session up to date, or stops doing so if `probe` is `nil`.
-    func setProbe(_ probe: Session?, for purpose: ProbePurpose) {
-        state.withLock { $0.probes[purpose] = probe?.reference }
+    /// Keeps the addresses of a temporary session up to date, or stops doing so if `temporary` is `nil`.
+    func setTemporary(_ temporary: Session?, for purpose: Purpose) {
+        state.withLock { $0.temporaries[purpose] = temporary?.reference }
     }
 
     private func transports(_ state: State) -> [any NetworkTransport] {
-        ([client.currentSession] + state.probes.values.map(\.session)).compactMap { $0?.transport.network }
+        ([client.currentSession] + state.temporaries.values.map(\.session)).compactMap { $0?.transport.network }
     }
 
     // MARK: Reconfiguration
@@ -213,8 +213,8 @@ final class ServerDirectory: Sendable {
     /// little time to find out. The names are therefore also resolved while the client is connected.
     func refreshAddresses() {
         guard let session = client.currentSession, session.transport.network != nil else { return }
-        // A connected client also searches for a server while it probes for an alternative to a silent one.
-        let isSearching = session.connectionStatus != .connected || state.withLock { $0.probes[.failover] != nil }
+        // A connected client also searches for a server while it looks for an alternative to a silent one.
+        let isSearching = session.connectionStatus != .connected || state.withLock { $0.temporaries[.failover] != nil }
         let urgentInterval = min(max(session.timeout / 24, .milliseconds(250)), .seconds(1))
         let interval = isSearching ? urgentInterval : session.timeout
         let serversIfDue = state.withLock { state -> [ConnectString.Server]? in

@@ -34,7 +34,7 @@ final class SessionKeeper: Sendable {
     let failover: EarlyFailover
     /// Resolves once the client is closed and the last of its threads has ended.
     let finished = Promise<Void>()
-    private let rejectionProbe: RejectionProbe
+    private let rejectionCheck: RejectionCheck
     private let status: Status
     private let sessionFile: SessionFileKeeper?
     /// The clock of the previous session, which the next one continues.
@@ -52,7 +52,7 @@ final class SessionKeeper: Sendable {
         chroot = ChrootRepair(status, directory, createRoot: environment.createRoot)
         outages = OutageReporter(status, directory, chroot, connectResult: connectResult, log: log, metrics: metrics)
         failover = EarlyFailover(status, directory, factory)
-        rejectionProbe = RejectionProbe(directory, factory)
+        rejectionCheck = RejectionCheck(directory, factory)
         sessionFile =
             environment.isInMemory
             ? nil : configuration.sessionFile.map { SessionFileKeeper($0, logger: configuration.logger) }
@@ -215,9 +215,9 @@ final class SessionKeeper: Sendable {
     /// Passes an event of the session of `attempt` to the lifecycle, and to the other parts that depend on it.
     private func sessionChanged(_ session: Session, _ event: Session.Event, attempt: Int) {
         if case .shuttingDown = event { return }
-        // The probe checks whether the servers reject a disconnected session permanently, so stop it when the session
+        // The temporary session checks whether the servers reject a disconnected session permanently, so stop it when the session
         // connects or ends.
-        if event != .suspended { rejectionProbe.stop() }
+        if event != .suspended { rejectionCheck.stop() }
         if case .ended = event {
             // The next session continues to measure how long the servers have been silent.
             let clock = session.silenceClock
@@ -265,7 +265,7 @@ final class SessionKeeper: Sendable {
         case .beginOutage(let session):
             outages.begin()
             directory.refreshAddresses()
-            rejectionProbe.schedule(for: session, epoch: session.epoch)
+            rejectionCheck.schedule(for: session, epoch: session.epoch)
         case .endOutage(let session): outages.end(session)
         case .delayReconnect(let session):
             // The connections keep failing without a response, and the transport would retry up to ten times a second.
@@ -273,7 +273,7 @@ final class SessionKeeper: Sendable {
             transport.suspendConnection()
             let delay = min(session.timeout / 6, .seconds(1))
             TimerThread.shared.schedule(at: .now + delay) { transport.resumeConnection() }
-        case .checkAuthentication(let session): rejectionProbe.checkAuthentication(of: session)
+        case .checkAuthentication(let session): rejectionCheck.checkAuthentication(of: session)
         case .logExpiry(let session):
             status.logger.report(
                 .warning, "session expired; opening a new one",

@@ -144,7 +144,7 @@ struct ConnectionPolicy: Sendable {
     }
 
     /// A machine that no longer acknowledges packets is left after 1/8 of the session timeout, if there is another.
-    /// This needs no probe, and works even if the ``FailoverPolicy`` is disabled. Linux would also count
+    /// This needs no temporary session, and works even if the ``FailoverPolicy`` is disabled. Linux would also count
     /// the time for which the window of a healthy machine is closed.
     private mutating func updateUserTimeout() {
         guard let connection else { return }

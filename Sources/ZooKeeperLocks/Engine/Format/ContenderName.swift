@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// The name of a contender's znode. It consists of an identifier for the attempt to enter the queue, a marker for the
+/// The name of a contender's znode. It consists of an identifier for the attempt to enter the queue, a text for the
 /// claim, and the sequence number that the server appended.
 ///
 /// By default, this library writes `_c_<uuid>-lock-<number>` like Apache Curator, so that applications in other
@@ -20,9 +20,9 @@ struct ContenderName: Hashable, Sendable {
 
     /// The prefix that Curator and go-zookeeper put in front of the identifier.
     private static let protectedPrefix = Array("_c_".utf8)
-    /// The markers that can follow the identifier. The first three are Curator's, and are also used by kazoo locks that
+    /// The claim texts that can follow the identifier. The first three are Curator's, and are also used by kazoo locks that
     /// were adapted for Curator. The last two are kazoo's own.
-    private static let markers: [(text: [UInt8], claim: Claim)] = [
+    private static let claimTexts: [(text: [UInt8], claim: Claim)] = [
         (Array("-lock-".utf8), .exclusive), (Array("-__READ__".utf8), .read), (Array("-__WRIT__".utf8), .write),
         (Array("__lock__".utf8), .exclusive), (Array("__rlock__".utf8), .read),
     ]
@@ -51,7 +51,7 @@ struct ContenderName: Hashable, Sendable {
     /// Returns the length of the identifier, which is 36 for a UUID with hyphens and 32 for one without. Returns `nil`
     /// if there is no valid identifier.
     private static func identifierLength(at start: Int, _ text: Text) -> Int? {
-        // A marker follows the identifier, so more than 36 bytes remain even if it has no hyphens.
+        // A claim text follows the identifier, so more than 36 bytes remain even if it has no hyphens.
         guard text.count > start + 36 else { return nil }
         let bytes = UnsafeRawBufferPointer(text)
         /// Counts the hexadecimal digits among eight characters.
@@ -67,10 +67,10 @@ struct ContenderName: Hashable, Sendable {
         return hasHyphens && count == 28 && digits(from: 28) == 8 ? 36 : nil
     }
 
-    /// Returns the claim that the marker at `start` represents, and the index at which the marker ends.
+    /// Returns the claim that the claim text at `start` represents, and the index at which the claim text ends.
     private static func claim(at start: Int, _ isProtected: Bool, _ text: Text) -> (claim: Claim, end: Int)? {
-        for marker in markers where has(marker.text, at: start, text) {
-            return (marker.claim, start + marker.text.count)
+        for claimText in claimTexts where has(claimText.text, at: start, text) {
+            return (claimText.claim, start + claimText.text.count)
         }
         // Otherwise it can only be `-permits-<count>-`, which this library always writes with the protected prefix.
         guard isProtected, has(permits, at: start, text) else { return nil }
@@ -174,11 +174,11 @@ struct ContenderName: Hashable, Sendable {
         sequence == other.sequence ? string < other.string : sequence.precedes(other.sequence)
     }
 
-    /// The start of the identifier of a renewal's marker. No random UUID has the version digit `f`.
+    /// The start of the identifier of a renewer. No random UUID has the version digit `f`.
     static let renewalPrefix = "ffffffff-ffff-f"
 
     /// Whether the znode only blocks the queue for a ``PathRenewal``, and never holds the lock.
-    var isRenewalMarker: Bool {
+    var isRenewer: Bool {
         string.utf8.dropFirst(3).starts(with: "ffff".utf8) && uuid.hasPrefix(naming.identifier(Self.renewalPrefix))
     }
 
@@ -192,8 +192,8 @@ struct ContenderName: Hashable, Sendable {
     /// The name of the reader's znode that replaces this writer's in a downgrade. As in Curator, it keeps the writer's
     /// sequence number. The value is `nil` unless this is a Curator-style writer name.
     var downgraded: String? {
-        guard claim == .write, let marker = string.range(ofLast: "__WRIT__") else { return nil }
-        return string.replacingCharacters(in: marker, with: "__READ__")
+        guard claim == .write, let claimText = string.range(ofLast: "__WRIT__") else { return nil }
+        return string.replacingCharacters(in: claimText, with: "__READ__")
     }
 }
 

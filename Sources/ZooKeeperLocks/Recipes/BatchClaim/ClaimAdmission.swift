@@ -8,7 +8,7 @@ final class ClaimAdmission: AdmissionWaiter {
 
     /// A claim limits its own requests in flight. With a larger weight, one long claim would stop all other entries.
     private static let maximumWeight = 32
-    private static let markerLength = 36
+    private static let receiptLength = 36
 
     private let isForHolder: Bool
     let wait = PlainWait<Outcome>()
@@ -18,7 +18,7 @@ final class ClaimAdmission: AdmissionWaiter {
     /// Requests room for any `count` of the `items` within the session's limit on the total size of its ephemeral
     /// paths, and starts to wait for it.
     ///
-    /// Each item needs two ephemeral znodes: its claim, and a marker whose name is a UUID; see ``ClaimPaths``.
+    /// Each item needs two ephemeral znodes: its claim, and a receipt whose name is a UUID; see ``ClaimPaths``.
     init(_ recipe: BatchClaim, _ items: [ItemName], count: Int, in session: Session, timeout: AdmissionDemand.Timeout) {
         let bodies = RunningBody.enclosing
         isForHolder = ShutdownExemption(for: [recipe.path], on: recipe.client, in: bodies).fromClient
@@ -34,8 +34,8 @@ final class ClaimAdmission: AdmissionWaiter {
             session.ephemeralSize(of: form.claims(recipe.path))
             + session.ephemeralSize(of: form.records(recipe.path))
         let nameBytes = min(totalNameLength, count * longestNameLength)
-        // An item's name appears in the paths of both its claim and its marker, which also contain three more slashes.
-        let bytes = count * (parents + 3 + Self.markerLength) + 2 * nameBytes
+        // An item's name appears in the paths of both its claim and its receipt, which also contain three more slashes.
+        let bytes = count * (parents + 3 + Self.receiptLength) + 2 * nameBytes
         guard count > 0 else {
             wait.finish(.success(()))
             return

@@ -7,7 +7,7 @@ import ZooKeeper
 /// - The *claim* is ephemeral. While it exists, no other worker can claim the item.
 /// - The *record* is persistent, so it outlives an owner that does not release the item cleanly. Its version is the
 ///   attempt number.
-/// - The *marker* is an ephemeral child of the record. Its name is unique to this claim, so a transaction that depends
+/// - The *receipt* is an ephemeral child of the record. Its name is unique to this claim, so a transaction that depends
 ///   on it cannot be applied twice or affect another owner.
 ///
 /// A clean release deletes all three in one transaction. A record without a claim therefore indicates an unfinished
@@ -15,13 +15,13 @@ import ZooKeeper
 struct ClaimPaths: Hashable, Sendable {
     var claim: NodePath
     var record: NodePath
-    var marker: NodePath
+    var receipt: NodePath
 
-    /// Creates the paths for `item`. The name of the marker znode must be unique to this claim.
-    init(_ path: NodePath, item: ItemName, marker: String) {
+    /// Creates the paths for `item`. The name of the receipt znode must be unique to this claim.
+    init(_ path: NodePath, item: ItemName, receipt: String) {
         claim = item.form.claims(path).appending(unchecked: item.node)
         record = item.record(under: path)
-        self.marker = record.appending(unchecked: marker)
+        self.receipt = record.appending(unchecked: receipt)
     }
 
     /// The maximum number of bytes that this recipe appends to its path, apart from an item's name.
@@ -37,23 +37,23 @@ extension ClaimPaths {
 
     /// The index of the operation on each znode in ``release(_:cleanly:)``.
     enum ReleaseIndex {
-        static let marker = 0
+        static let receipt = 0
         static let claim = 2
     }
 
     /// Returns the operations that claim an item that has no record.
     ///
-    /// The claim excludes other workers, the record outlasts an unfinished attempt, and the marker's unique name
+    /// The claim excludes other workers, the record outlasts an unfinished attempt, and the receipt's unique name
     /// identifies this owner's claim.
     func firstClaim(_ ownerData: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
-        // Placeholders keep the record and the marker visible after a faulty log replay, which is enough to exclude
+        // Placeholders keep the record and the receipt visible after a faulty log replay, which is enough to exclude
         // other workers. They are used only if every client that may create a child may also delete it.
         let mayDelete = acl.allSatisfy { !$0.permissions.contains(.create) || $0.permissions.contains(.delete) }
         func creation(of node: NodePath, _ mode: CreateMode) -> [Transaction.Operation] {
             (mayDelete ? Placeholder.operations(at: node) : []) + [.create(node, data: [], mode: mode, acl: acl)]
         }
         let exclusion = Transaction.Operation.create(claim, data: [], mode: .ephemeral, acl: acl)
-        return [exclusion] + creation(of: record, .persistent) + creation(of: marker, .ephemeral) + [
+        return [exclusion] + creation(of: record, .persistent) + creation(of: receipt, .ephemeral) + [
             // Only the response to a `set` includes the transaction's zxid.
             .set(record, data: ownerData, version: nil)
         ]
@@ -64,17 +64,17 @@ extension ClaimPaths {
         [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
             .set(record, data: ownerData, version: version),
-            .create(marker, data: [], mode: .ephemeral, acl: acl),
+            .create(receipt, data: [], mode: .ephemeral, acl: acl),
         ]
     }
 
-    /// Returns the operations that release an item. The marker is deleted first, so a repeated transaction fails
+    /// Returns the operations that release an item. The receipt is deleted first, so a repeated transaction fails
     /// without changing anything.
     ///
     /// - Parameter cleanly: Whether to remove the record as well.
     func release(_ version: Int32, cleanly: Bool) -> [Transaction.Operation] {
         [
-            .delete(marker, version: nil),
+            .delete(receipt, version: nil),
             cleanly ? .delete(record, version: version) : .check(record, version: version),
             .delete(claim, version: nil),
         ]

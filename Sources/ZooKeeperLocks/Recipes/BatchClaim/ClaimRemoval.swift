@@ -14,7 +14,7 @@ struct ClaimRemoval: Sendable {
     var cleanly: Bool
     /// The item's fencing token, or `nil` if the response to the claim was lost.
     var token: FencingToken?
-    /// Whether the outcome of the claim is unknown, so that a missing marker may still be created.
+    /// Whether the outcome of the claim is unknown, so that a missing receipt may still be created.
     var claimMayArriveLate = false
     /// The number of writes to an orphaned claim whose outcome is unknown.
     var lostWrites: Int32 = 0
@@ -60,15 +60,15 @@ struct ClaimRemoval: Sendable {
     func startIfClaimArrives() {
         var removal = self
         removal.claimMayArriveLate = false
-        session.abandonCreate(of: paths.marker, deletes: false) { [removal] _ in removal.start() }
+        session.abandonCreate(of: paths.receipt, deletes: false) { [removal] _ in removal.start() }
     }
 
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {
         let deadline = RequestDeadline.keepingPlace(after: requestTimeout)
         session.submitCounted(.commit(operations), deadline: deadline) { result in
             if case .failure(let failure) = result { return handleFailure(failure, operations, done) }
-            let deletedOnlyMarker = operations.count == 1
-            if deletedOnlyMarker { removeOrphanedClaim(done) } else { done() }
+            let deletedOnlyReceipt = operations.count == 1
+            if deletedOnlyReceipt { removeOrphanedClaim(done) } else { done() }
         }
     }
 
@@ -76,7 +76,7 @@ struct ClaimRemoval: Sendable {
     ///
     /// A release has three operations, in this order:
     ///
-    /// 1. It deletes the marker, the record's child with a name unique to our claim, so that a repetition fails.
+    /// 1. It deletes the receipt, so that a repetition fails.
     /// 2. It deletes or checks the record of the item's attempts, at the version that our claim wrote.
     /// 3. It deletes the claim, which keeps other workers from the item and has the same path for every owner.
     ///
@@ -85,18 +85,18 @@ struct ClaimRemoval: Sendable {
         _ failure: RequestFailure, _ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void
     ) {
         switch (failure.code, failure.failedOperation) {
-        // The marker has already been deleted, or the transaction that creates it has not been executed.
-        case (.noNode, ClaimPaths.ReleaseIndex.marker):
+        // The receipt has already been deleted, or the transaction that creates it has not been executed.
+        case (.noNode, ClaimPaths.ReleaseIndex.receipt):
             guard claimMayArriveLate else { return removeOrphanedClaim(done) }
             startIfClaimArrives()
             done()
         // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
         // claim.
         case (.noNode, ClaimPaths.ReleaseIndex.claim): submit(Array(operations[..<ClaimPaths.ReleaseIndex.claim]), done)
-        // The record was deleted or changed, so the claim may belong to another owner. Delete only the marker, after
+        // The record was deleted or changed, so the claim may belong to another owner. Delete only the receipt, after
         // which `submit` deletes the claim if it is still ours.
-        case (.noNode, _), (.badVersion, _): submit(Array(operations[...ClaimPaths.ReleaseIndex.marker]), done)
-        // The record has another child. The leader counts the marker of an ended session as one until it has applied
+        case (.noNode, _), (.badVersion, _): submit(Array(operations[...ClaimPaths.ReleaseIndex.receipt]), done)
+        // The record has another child. The leader counts the receipt of an ended session as one until it has applied
         // the end of that session. If the child remains, free the item and leave its record.
         case (.notEmpty, _):
             var next = self
@@ -122,11 +122,11 @@ struct ClaimRemoval: Sendable {
 }
 
 extension ClaimRemoval {
-    /// Deletes the claim if its record or marker was deleted or changed manually. The claim would otherwise block the
+    /// Deletes the claim if its record or receipt was deleted or changed manually. The claim would otherwise block the
     /// item until the session ends.
     ///
     /// The delete may be executed late, when another worker has created a claim at the same path. A normal release is
-    /// safe from that because it also deletes our uniquely named marker, but none is left here. The delete therefore
+    /// safe from that because it also deletes our uniquely named receipt, but none is left here. The delete therefore
     /// requires a version that the other claim cannot have: a claim starts at version 0, and each of our lost writes
     /// can raise it by one.
     private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {

@@ -39,10 +39,10 @@ final class ClaimRun: RequestOwner {
     /// The room that the caller has reserved for the items' znodes.
     private let ticket: AdmissionDriver.Queue.Ticket?
     private let record: [UInt8]
-    /// The name of every marker in this run. One name is enough because each item's marker has a different parent.
-    private let marker = RandomUUID.next()
-    /// The names that replace `marker` for the items whose earlier claim was abandoned.
-    private let newMarkers = Locked<[Int: String]>([:])
+    /// The name of every receipt in this run. One name is enough because each item's receipt has a different parent.
+    private let receipt = RandomUUID.next()
+    /// The names that replace `receipt` for the items whose earlier claim was abandoned.
+    private let newReceipts = Locked<[Int: String]>([:])
     private let core: Locked<Core>
     private let ending = Promise<Void>()
     private let label: String?
@@ -188,7 +188,7 @@ final class ClaimRun: RequestOwner {
     }
 
     private func paths(_ index: Int) -> ClaimPaths {
-        ClaimPaths(recipe.path, item: items[index], marker: newMarkers.withLock { $0[index] } ?? marker)
+        ClaimPaths(recipe.path, item: items[index], receipt: newReceipts.withLock { $0[index] } ?? receipt)
     }
 
     private func send(_ operation: ItemClaim.Operation, _ index: Int) {
@@ -199,7 +199,7 @@ final class ClaimRun: RequestOwner {
         case .first: request = .commit(paths.firstClaim(record, acl))
         case .next(let version): request = .commit(paths.nextClaim(after: version, record, acl))
         case .readRecord, .readOwnRecord: request = .get(paths.record, watch: nil)
-        case .check: request = .commit([.check(paths.marker, version: nil)])
+        case .check: request = .commit([.check(paths.receipt, version: nil)])
         case .createParents: return createParents(index)
         }
         session.submitCounted(request, ticket: ticket, deadline: .firm(at: deadline), owner: self) { [self] in
@@ -307,10 +307,10 @@ final class ClaimRun: RequestOwner {
             end(failure)
         case .release(let removal): removal.start()
         case .restart(let removal):
-            // A server may still execute the abandoned claim. A claim is recognized by the unique name of its marker
+            // A server may still execute the abandoned claim. A claim is recognized by the unique name of its receipt
             // znode, so the next one needs another name.
             removal.startIfClaimArrives()
-            newMarkers.withLock { $0[index] = RandomUUID.next() }
+            newReceipts.withLock { $0[index] = RandomUUID.next() }
             send(.first, index)
         case .nothing: break
         }

@@ -4,8 +4,7 @@ import _ZooKeeperMutex
 
 /// Renews the batch's lease and handles its loss.
 extension ClaimedBatch {
-    /// Starts the session's heartbeats and subscribes to its events. The heartbeats check each item's marker, the
-    /// ephemeral znode whose name is unique to our claim.
+    /// Starts the session's heartbeats and subscribes to its events. The heartbeats check each item's receipt.
     ///
     /// Call this only after the lease is confirmed. Otherwise, the expiry of an earlier lease could be mistaken for the
     /// expiry of this one.
@@ -19,7 +18,7 @@ extension ClaimedBatch {
         let cancellations = client.bodyCancellations
         let stop: @Sendable (LossReason) -> Void = { [weak self] in self?.stop(because: $0) }
         for index in claimed.indices {
-            let monitoredNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
+            let monitoredNode = session.startMonitoring(claimed[index].paths.receipt) { [weak self] end in
                 switch end {
                 // This event only stops the owner, and a later one reports the loss. It can arrive on the thread that
                 // enforces all lease deadlines, which must never retain the batch, because its deinitializer can block.
@@ -58,7 +57,7 @@ extension ClaimedBatch {
             session.reconnectIfLeaseIsStuck()
             let limit = RequestDeadline.keepingPlace(after: session.timeout).limited(by: deadline)
             // Checking one of the batch's znodes is a quorum write, whose response can extend the lease.
-            let result = await session.perform(.commit([.check(first.paths.marker, version: nil)]), deadline: limit)
+            let result = await session.perform(.commit([.check(first.paths.receipt, version: nil)]), deadline: limit)
             if case .failure(let failure) = result, !failure.code.isTransient || .now >= deadline { return failure }
             if session.leaseValidity.isValid(at: .now) { break }
             guard ContinuousClock.now < deadline else { return RequestFailure(.requestTimedOut) }
@@ -81,7 +80,7 @@ extension ClaimedBatch {
         return withHoldState { $0.loss } ?? .leaseExpired
     }
 
-    /// Reports the loss of a held item whose marker, the znode that heartbeats check, was deleted. The loss of the last
+    /// Reports the loss of a held item whose receipt was deleted. The loss of the last
     /// held item is also that of the batch, unless its hold has already ended.
     private func loseItem(_ index: Int) {
         let event = ClaimEvent.itemLost(items[index].id)

@@ -9,9 +9,9 @@ struct ItemClaim: Sendable {
         case next(after: Int32)
         case createParents
         case readRecord
-        /// Check whether our marker exists. The check is a write; see ``QueueMachine/QueueRequest/flush(step:)``.
+        /// Check whether our receipt exists. The check is a write; see ``QueueMachine/QueueRequest/flush(step:)``.
         case check
-        /// Read the record written by the transaction that created our marker.
+        /// Read the record written by the transaction that created our receipt.
         case readOwnRecord
     }
 
@@ -30,7 +30,7 @@ struct ItemClaim: Sendable {
         /// - Parameter previous: The previous owner, if it did not release the item cleanly.
         case obtained(zxid: Int64, attempt: Int, previous: Owner?)
         case taken
-        /// The claim whose response was lost has not been executed. Abandon it, and start again with another marker.
+        /// The claim whose response was lost has not been executed. Abandon it, and start again with another receipt.
         case notExecuted
         /// The record's znode contains another application's data.
         case foreign
@@ -49,7 +49,7 @@ struct ItemClaim: Sendable {
 
     /// Returns the step that follows the response to the current `operation`.
     ///
-    /// A claim writes its owner to the item's record, whose version counts the attempts. It also creates a marker, an
+    /// A claim writes its owner to the item's record, whose version counts the attempts. It also creates a receipt, an
     /// ephemeral child of the record, with a name that is unique to that claim.
     mutating func handle(_ response: Response) -> Step {
         if case .failed(let failure) = response { return failed(failure) }
@@ -59,14 +59,14 @@ struct ItemClaim: Sendable {
         case (.createParents, .done):
             return send(.first)
         case (.readRecord, .record(let data, let stat)):
-            // If a marker exists, its owner also holds the claim.
+            // If a receipt exists, its owner also holds the claim.
             guard stat.numChildren == 0 else { return .taken }
             previous = Owner(data)
             let isClaimRecord = previous != nil || data.isEmpty
             guard isClaimRecord else { return .foreign }
             return send(.next(after: stat.version))
         case (.check, .done):
-            // Our marker exists, so the claim whose response was lost has been executed.
+            // Our receipt exists, so the claim whose response was lost has been executed.
             return send(.readOwnRecord)
         case (.readOwnRecord, .record(_, let stat)):
             let attempt = Int(stat.version)
@@ -112,8 +112,7 @@ struct ItemClaim: Sendable {
         default: break
         }
         if failure.outcomeIsUnknown {
-            // The claim may have been executed, so do not repeat it. Check for its marker, a znode with a unique name
-            // that the same transaction creates.
+            // The claim may have been executed, so do not repeat it. Check for its receipt.
             outcomeIsUnknown = true
             operation = .check
         }

@@ -147,7 +147,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func markerOfACrashedClientIsNoLeaderAndDelaysATryOnlyBriefly() async throws {
+    @Test func renewerOfACrashedClientIsNoLeaderAndDelaysATryOnlyBriefly() async throws {
         try await withPath(aged: 0) { client, _ in
             try await client.create(
                 "/locks/a/_c_ffffffff-ffff-ffff-0000-000000000000-lock-", mode: .ephemeralSequential)
@@ -186,9 +186,9 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func furtherEntriesWaitInTheClientWhileAMarkerIsFirst() async throws {
+    @Test func furtherEntriesWaitInTheClientWhileARenewerIsFirst() async throws {
         try await withPath(aged: 1 << 30) { client, _ in
-            let marker = try await client.create(
+            let renewer = try await client.create(
                 "/locks/a/_c_ffffffff-ffff-ffff-0000-000000000000-lock-", mode: .ephemeralSequential)
             let (lock, start, hasEntered) = (
                 try client.readWriteLock(path).readLock, ContinuousClock.now, Promise<Void>()
@@ -198,7 +198,7 @@ import ZooKeeperTestKit
             async let second = lock.acquire()
             try await waitForChildren(of: path, client, count: 3)
             #expect(.now - start >= .milliseconds(500))
-            try await client.delete(marker.path)
+            try await client.delete(renewer.path)
             for lease in try await [first, second] { await lease.release() }
         }
     }
@@ -226,10 +226,10 @@ import ZooKeeperTestKit
             ContenderName.prefix(uuid: naming.identifier(RandomUUID.next()), naming: naming)
                 + SequentialName.suffix(number)
         }
-        let marker = try #require(ContenderName(name(5)))
-        #expect(RenewalListing([name(6), name(7, .kazoo)], at: path).mayBeReplaced(by: marker))
+        let renewer = try #require(ContenderName(name(5)))
+        #expect(RenewalListing([name(6), name(7, .kazoo)], at: path).mayBeReplaced(by: renewer))
         for other in [name(4), name(.max), name(.min), name(6, .goZookeeper), "_p_" + RandomUUID.next(), "doctor-17"] {
-            #expect(!RenewalListing([other], at: path).mayBeReplaced(by: marker), "\(other)")
+            #expect(!RenewalListing([other], at: path).mayBeReplaced(by: renewer), "\(other)")
         }
     }
 

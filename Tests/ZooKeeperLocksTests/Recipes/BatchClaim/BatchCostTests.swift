@@ -15,7 +15,7 @@ import ZooKeeperTestKit
                 let claimed = (0..<count).map { index in
                     let item = ClaimedItem(
                         id: "\(index)", fencingToken: .init(rawValue: 1), attempt: 1, previousOwner: nil)
-                    return ClaimedBatch.Claimed(item, ClaimPaths(recipe.path, item: ItemName(item.id), marker: "m"))
+                    return ClaimedBatch.Claimed(item, ClaimPaths(recipe.path, item: ItemName(item.id), receipt: "m"))
                 }
                 let batch = ClaimedBatch(recipe, claimed, session, label: nil, file: #fileID, line: #line)
                 for _ in 0..<count { batch.endEarly(.leaseExpired) }

@@ -13,7 +13,7 @@ import ZooKeeper
             let batch = try await client.batchClaim("/jobs").claim(["item"], upTo: 1)
             let record = try NodePath("/jobs/attempts/item")
             switch obstacle {
-            case .child: try await client.create(record.appending("stale-marker"))
+            case .child: try await client.create(record.appending("stale-receipt"))
             case .newVersion: try await client.set(record, data: client.get(record).data)
             }
             await batch.release()
@@ -21,18 +21,18 @@ import ZooKeeper
         }
     }
 
-    @Test func recordIsDeletedOnceTheLeaderNoLongerCountsAnOldMarker() async throws {
+    @Test func recordIsDeletedOnceTheLeaderNoLongerCountsAnOldReceipt() async throws {
         let ensemble = InterceptedEnsemble()
         try await ensemble.with { other, _ in
             try await ensemble.with { client, interceptor in
                 let batch = try await client.batchClaim("/jobs").claim(["item"], upTo: 1)
-                let marker = try NodePath("/jobs/attempts/item/stale-marker")
-                try await other.create(marker)
+                let receipt = try NodePath("/jobs/attempts/item/stale-receipt")
+                try await other.create(receipt)
                 let attempts = Counter()
                 interceptor.setRule { $0.operations.count == 3 && attempts.add() > 1 ? .pause : .forward }
                 async let release: Void = batch.release()
                 try await waitUntil { attempts.value > 1 }
-                try await other.delete(marker)
+                try await other.delete(receipt)
                 interceptor.resume()
                 await release
                 try await expectNoChildren(at: NodePath("/jobs/attempts"), other, within: .seconds(30))

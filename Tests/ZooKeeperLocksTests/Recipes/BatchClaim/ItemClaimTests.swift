@@ -89,7 +89,7 @@ import ZooKeeper
         expect(claim.handle(.record([], Self.stat(version: 1, marks: 1))), obtained: 7, attempt: 1)
     }
 
-    @Test func claimThatWasNotAppliedIsNotRepeatedWithTheSameMarker() {
+    @Test func claimThatWasNotAppliedIsNotRepeatedWithTheSameReceipt() {
         var claim = ItemClaim()
         expect(claim.handle(.failed(Self.lost)), sends: .check)
         let verdict = claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0)))

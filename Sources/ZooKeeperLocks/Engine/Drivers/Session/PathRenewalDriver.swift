@@ -135,12 +135,12 @@ final class PathRenewalDriver: Sendable {
         state.withLock { $0.runs[attempt.path]?.waiters.replaceSubrange(waiters.indices, with: remaining) }
     }
 
-    /// Removes the attempt's *marker*, the contender with which it joined the queue, and logs its outcome. Then
+    /// Removes the attempt's renewer, and logs its outcome. Then
     /// completes the waiting calls, or tries again for them after a temporary failure.
     private func finish(_ attempt: PathRenewal, _ outcome: PathRenewal.Outcome, _ context: Context) {
         let session = context.session
         let path = attempt.path
-        switch attempt.marker {
+        switch attempt.renewer {
         case .created(let node): session.discard(node)
         case .unknown(let prefix): session.abandonCreate(of: prefix)
         case nil: break

@@ -129,6 +129,6 @@ extension QueueListing {
 extension BidirectionalCollection<ContenderName> {
     /// Whether these contenders are only renewing their path, which takes a few round trips and is not a hold.
     var areOnlyRenewing: Bool {
-        last?.isRenewalMarker == true && allSatisfy { $0.isRenewalMarker || PermitReserve.isReserveNode($0) }
+        last?.isRenewer == true && allSatisfy { $0.isRenewer || PermitReserve.isReserveNode($0) }
     }
 }

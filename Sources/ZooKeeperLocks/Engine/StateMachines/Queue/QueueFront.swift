@@ -98,8 +98,8 @@ extension QueueFront.Plan {
         var deleted: Set<ContenderName> = []
         for case (let contender, .failure(let failure)) in zip(probed, results) {
             switch failure.code {
-            case .noNode,
-                _ where injectedBugs.takesFailedProbeForDeletion:
+            case .noNode: deleted.insert(contender)
+            case _ where injectedBugs.takesFailedProbeForDeletion:
                 deleted.insert(contender)
             // Only an existing znode has an ACL, but this one cannot be watched.
             case .notAuthorized where !isWatching: break

@@ -74,7 +74,7 @@ struct QueuePolicy: Hashable, Sendable {
         // A waiter ahead that needs the task's permits blocks it too. The contender with which a client renews the path
         // does not, because its wait is limited.
         let isBehindStuckWaiter = ahead.contains {
-            held.last.precedes($0.sequence) && weight($0) + held.permits > permits && !$0.isRenewalMarker
+            held.last.precedes($0.sequence) && weight($0) + held.permits > permits && !$0.isRenewer
         }
         return isBehindStuckWaiter ? .ownPermits(held.permits) : nil
     }

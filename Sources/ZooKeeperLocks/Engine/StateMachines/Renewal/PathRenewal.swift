@@ -4,12 +4,12 @@ import ZooKeeper
 /// value, with no clock or I/O.
 ///
 /// 1. It waits until the current contenders have left. A holder that stays for long therefore delays no other client.
-/// 2. It joins the queue with an exclusive contender, the *marker*, which clients of every version wait for.
-/// 3. When the marker is first, it replaces the path, together with the waiters behind the marker, which then join again.
+/// 2. It joins the queue with an exclusive contender, the *renewer*, which clients of every version wait for.
+/// 3. When the renewer is first, it replaces the path, together with the waiters behind the renewer, which then join again.
 ///
-/// The transaction fails if any contender has joined or left, including the marker. It can therefore never remove a
+/// The transaction fails if any contender has joined or left, including the renewer. It can therefore never remove a
 /// holder, however late it is executed, and needs no lease. On an exhausted path, the numbers do not show who is behind the
-/// marker, so the queue must empty first.
+/// renewer, so the queue must empty first.
 ///
 /// A renewal is so rare that it polls the queue, which works with every ACL and needs no watch.
 ///
@@ -25,7 +25,7 @@ struct PathRenewal: Sendable {
     enum Action: Sendable {
         /// Send the requests in order after the pause, and pass their results to ``PathRenewal/handle(_:elapsed:)``.
         case send([Request], after: Duration = .zero)
-        /// The attempt has ended. Remove its ``PathRenewal/marker``.
+        /// The attempt has ended. Remove its ``PathRenewal/renewer``.
         case finish(Outcome)
     }
 
@@ -43,7 +43,7 @@ struct PathRenewal: Sendable {
         case impossible(String)
     }
 
-    enum Marker: Hashable, Sendable {
+    enum Renewer: Hashable, Sendable {
         case created(NodePath)
         /// The create request with this path has an unknown outcome.
         case unknown(NodePath)
@@ -60,7 +60,7 @@ struct PathRenewal: Sendable {
     let path: NodePath
     /// Whether calls are waiting for the renewal, because the path has no numbers left.
     var isExhausted = false
-    private(set) var marker: Marker?
+    private(set) var renewer: Renewer?
     /// The contenders that delay the attempt, according to the latest listing.
     private(set) var position: QueueView.Ahead?
 
@@ -74,13 +74,13 @@ struct PathRenewal: Sendable {
     private var raisesVersions = true
     private var hasBeenFirst = false
 
-    /// Prepares an attempt, and the request that creates its *marker*, which is the renewal's own contender.
+    /// Prepares an attempt, and the request that creates its renewer.
     ///
     /// - Parameters:
     ///   - czxid: The transaction that created a contender with a high number. A path that is newer needs no renewal.
     ///     It is `nil` if the caller only wanted to await another attempt, which has ended in the meantime.
     ///   - policy: The policy of that contender.
-    ///   - contents: The record and the ACL of the marker.
+    ///   - contents: The record and the ACL of the renewer.
     ///   - limit: How long to wait for the current contenders to leave.
     init(
         _ path: NodePath, czxid: Int64?, policy: QueuePolicy, contents: QueueMachine.NodeContents, uuid: String,
@@ -89,13 +89,13 @@ struct PathRenewal: Sendable {
         self.path = path
         self.czxid = czxid
         self.limit = limit
-        // Other clients recognize a marker by the start of its UUID.
-        let markerUUID = ContenderName.renewalPrefix + uuid.dropFirst(ContenderName.renewalPrefix.count)
+        // Other clients recognize a renewer by the start of its UUID.
+        let renewerUUID = ContenderName.renewalPrefix + uuid.dropFirst(ContenderName.renewalPrefix.count)
         // Curator's readers wait only for a writer's name.
         let claim: Claim = policy.claim == .read || policy.claim == .write ? .write : .exclusive
         let prefix = ContenderName.prefix(
-            uuid: policy.naming.identifier(markerUUID), claim: claim, naming: policy.naming)
-        // The marker never holds the lock, so it needs no witness.
+            uuid: policy.naming.identifier(renewerUUID), claim: claim, naming: policy.naming)
+        // The renewer never holds the lock, so it needs no witness.
         entry = .create(
             path.appending(unchecked: prefix), data: contents.record, mode: .ephemeralSequential, acl: contents.acl)
     }
@@ -120,30 +120,30 @@ struct PathRenewal: Sendable {
             guard let czxid, stat.czxid <= czxid else { return .finish(.unnecessary) }
             return listed(RenewalListing(names, at: path), replies, elapsed)
         case .created(let node, _):
-            marker = .created(node)
-            // The marker, which is the renewal's own contender, blocks the queue from now on. It may wait for a second,
+            renewer = .created(node)
+            // The renewer blocks the queue from now on. It may wait for a second,
             // plus twice the time in which the previous contenders left. If the path has no numbers left, it gets only
             // that second.
             limit = elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1)
             return listAgain(elapsed, after: .zero)
         case .committed:
-            marker = nil
+            renewer = nil
             return .finish(.renewed)
         default: return .finish(.interrupted)
         }
     }
 
-    /// Takes the next step that a listing allows: joining the queue with the renewal's own contender (the *marker*),
+    /// Takes the next step that a listing allows: joining the queue with the renewer,
     /// waiting until that is first, or replacing the path.
     private mutating func listed(_ queue: RenewalListing, _ replies: [Reply], _ elapsed: Duration) -> Action {
         if let child = queue.foreignChild { return .finish(.foreignChild(child)) }
         position = queue.contenders.first.map { .init(count: queue.contenders.count, head: $0.string) }
         let pause = Self.pollingPause(queueLength: queue.contenders.count, elapsed: elapsed)
-        guard case .created(let node) = marker else { return enterOrWait(queue, elapsed, pause: pause) }
+        guard case .created(let node) = renewer else { return enterOrWait(queue, elapsed, pause: pause) }
 
-        // Another client may have deleted the marker.
-        guard let own = queue.markers.first(where: { $0.string == node.name }) else { return .finish(.interrupted) }
-        // The replacement deletes the waiters. If one has joined for which that is unsafe, the marker would only delay
+        // Another client may have deleted the renewer.
+        guard let own = queue.renewers.first(where: { $0.string == node.name }) else { return .finish(.interrupted) }
+        // The replacement deletes the waiters. If one has joined for which that is unsafe, the renewer would only delay
         // it. The attempt still continues if the path has no numbers left, because calls are waiting for it.
         if !isExhausted, !queue.contenders.allSatisfy(\.isRemovable) { return .finish(.busy) }
         let hasContenderAhead = queue.contenders.first?.precedes(own) == true
@@ -161,7 +161,7 @@ struct PathRenewal: Sendable {
         min(.milliseconds(250), .milliseconds(2 + queueLength / 20) + elapsed / 8)
     }
 
-    /// Creates the marker, lists the queue again or postpones the attempt. Unless the path is exhausted, the marker is
+    /// Creates the renewer, lists the queue again or postpones the attempt. Unless the path is exhausted, the renewer is
     /// created only after the contenders of the first listing have left.
     private mutating func enterOrWait(_ queue: RenewalListing, _ elapsed: Duration, pause: Duration) -> Action {
         let names = queue.contenders.map(\.string)
@@ -189,17 +189,17 @@ struct PathRenewal: Sendable {
     }
 
     private func mayEnter(_ queue: RenewalListing) -> Bool {
-        // An older client stays in the queue with such a number, and would wait for the marker that waits for it.
+        // An older client stays in the queue with such a number, and would wait for the renewer that waits for it.
         if queue.contenders.contains(where: \.sequence.mayRepeat) { return false }
 
         if isExhausted { return true }
         return observed == [] && !queue.isPinned && queue.contenders.allSatisfy(\.isRemovable)
     }
 
-    /// The marker delays calls that could share the lock. With long holds, the client postpones the renewal until the
+    /// The renewer delays calls that could share the lock. With long holds, the client postpones the renewal until the
     /// queue is empty or 3/4 of the numbers are used.
     private func shouldPostpone(_ queue: RenewalListing, _ elapsed: Duration) -> Bool {
-        guard queue.markers.isEmpty else { return true }
+        guard queue.renewers.isEmpty else { return true }
         guard elapsed > .seconds(1), observed == [], let last = queue.contenders.last else { return false }
         return last.claim != .exclusive && last.sequence.precedes(SequenceNumber(rawValue: 3 << 29))
     }
@@ -210,8 +210,8 @@ struct PathRenewal: Sendable {
     }
 
     private mutating func failed(_ failure: RequestFailure, _ elapsed: Duration) -> Action {
-        // The marker, which is the renewal's own contender, may exist, and must then be removed when the attempt ends.
-        if case .entering = phase, failure.outcomeIsUnknown { marker = entry.path.map(Marker.unknown) }
+        // The renewer may exist, and must then be removed when the attempt ends.
+        if case .entering = phase, failure.outcomeIsUnknown { renewer = entry.path.map(Renewer.unknown) }
         if failure.mayBeRetried || failure.code == .tooManyEphemeralNodes { return .finish(.interrupted) }
         switch (phase, failure.code) {
         // The path has been deleted, so it starts with new numbers anyway.

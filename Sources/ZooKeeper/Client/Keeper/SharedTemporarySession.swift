@@ -5,14 +5,14 @@ import _ZooKeeperMutex
 ///
 /// Each client still commits and decides for itself. Closing the client that opened the session ends it, and the others
 /// then open another.
-final class SharedProbe: Sendable {
-    /// Everything that determines which server a probe reaches, and whether it can commit there.
+final class SharedTemporarySession: Sendable {
+    /// Everything that determines which server a temporary session reaches, and whether it can commit there.
     struct Key: Hashable, Sendable {
         var stalled: ServerTarget?
-        /// The server of a probe that has failed during the same silence.
+        /// The server of a temporary session that has failed during the same silence.
         var suspect: ServerTarget?
         var targets: Set<ServerTarget>
-        /// It determines how long the probe waits for a silent server.
+        /// It determines how long the temporary session waits for a silent server.
         var sessionTimeout: Duration
         var transport: ZooKeeperClient.TransportKind?
         var tls: TLS?
@@ -20,7 +20,7 @@ final class SharedProbe: Sendable {
         var credentials: [Credential]
     }
 
-    private static let joinable = Locked<[Key: SharedProbe]>([:])
+    private static let joinable = Locked<[Key: SharedTemporarySession]>([:])
 
     private let key: Key
     private let userCount = Locked(0)
@@ -29,28 +29,27 @@ final class SharedProbe: Sendable {
 
     private init(_ key: Key) { self.key = key }
 
-    /// Joins the probe for `key`, or opens one. This call can block. Call ``leave()`` once on the result.
-    ///
-    /// A probe is a temporary session that looks for an alternative to a silent server, and the clients of one process
-    /// share it.
+    /// Joins the temporary session for `key`, or opens one. This call can block. Call ``leave()`` once on the result.
     ///
     /// - Returns: `nil` if the session cannot be opened.
-    static func join(_ key: Key, orOpen open: @Sendable () -> Session?) -> (probe: SharedProbe, session: Session)? {
-        let probe = joinable.withLock { joinable in
-            let probe = joinable[key] ?? SharedProbe(key)
-            joinable[key] = probe
-            probe.userCount.withLock { $0 += 1 }
-            return probe
+    static func join(_ key: Key, orOpen open: @Sendable () -> Session?) -> (
+        temporary: SharedTemporarySession, session: Session
+    )? {
+        let temporary = joinable.withLock { joinable in
+            let temporary = joinable[key] ?? SharedTemporarySession(key)
+            joinable[key] = temporary
+            temporary.userCount.withLock { $0 += 1 }
+            return temporary
         }
-        let session = probe.opened.withLock { opened in
+        let session = temporary.opened.withLock { opened in
             opened = opened ?? open()
             return opened
         }
-        if session == nil { probe.leave() }
-        return session.map { (probe, $0) }
+        if session == nil { temporary.leave() }
+        return session.map { (temporary, $0) }
     }
 
-    /// Ends the session if no other client uses it. No client can join afterwards, because the probe may have failed.
+    /// Ends the session if no other client uses it. No client can join afterwards, because the temporary session may have failed.
     func leave() {
         Self.joinable.withLock { if $0[key] === self { $0[key] = nil } }
         let isLast = userCount.withLock { count in
