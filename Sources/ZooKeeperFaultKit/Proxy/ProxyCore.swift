@@ -47,11 +47,11 @@ final class ProxyCore {
     func listen(_ shouldListen: Bool) -> EventLoopFuture<Void> {
         let core = NIOLoopBound(self, eventLoop: eventLoop)
         listening = listening.flatMapError { _ in core.value.eventLoop.makeSucceededVoidFuture() }
-            .flatMap { core.value.listenNow(shouldListen) }
+            .flatMap { core.value.setListening(to: shouldListen) }
         return listening
     }
 
-    private func listenNow(_ shouldListen: Bool) -> EventLoopFuture<Void> {
+    private func setListening(to shouldListen: Bool) -> EventLoopFuture<Void> {
         guard shouldListen, !isClosed else {
             guard let listener else { return eventLoop.makeSucceededVoidFuture() }
             self.listener = nil
@@ -148,6 +148,8 @@ final class ProxyCore {
         return listening
     }
 
+    /// Completes a move once the listener is closed. A ``DeadAddress`` takes over the old address, so that a connection
+    /// attempt there gets no response instead of being refused.
     private func moveNow(to newHost: String) -> EventLoopFuture<Void> {
         guard !isClosed, let dead = DeadAddress(host, reservation) else {
             return eventLoop.makeFailedFuture(IOError(errnoCode: EADDRINUSE, reason: "listen"))
@@ -156,7 +158,7 @@ final class ProxyCore {
         deadAddresses[host] = consume dead
         deadAddresses[newHost] = nil
         host = newHost
-        return listenNow(refusal != .atConnect)
+        return setListening(to: refusal != .atConnect)
     }
 
     /// Closes all connections. The future completes when they are closed.

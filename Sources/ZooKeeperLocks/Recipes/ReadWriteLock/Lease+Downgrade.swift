@@ -54,10 +54,11 @@ extension Lease {
     private func excludeJoinedWriters() async throws(LockError) -> ReentrantScope? {
         guard let outermost = contender.state.withLock({ $0.writerScope }) else { return nil }
         // A caller that has itself joined the lease waits only for the calls that are nested in its own.
-        let own = ReentrantScope.innermost[.init(contender.lockQueue)]?.nearestOpen
-        let scope = own.flatMap { $0.lease?.contender === contender ? $0 : nil } ?? outermost
+        var scope = outermost
+        let callersScope = ReentrantScope.innermost[.init(contender.lockQueue)]?.nearestOpen
+        if let callersScope, callersScope.lease?.contender === contender { scope = callersScope }
         // The new task keeps a cancellation from interrupting the wait.
-        let admission = await Task { await scope.admit(as: .read, until: nil, goesFirst: true) }.value
+        let admission = await Task { [scope] in await scope.admit(as: .read, until: nil, goesFirst: true) }.value
         if case .admitted = admission { return scope }
         try checkHeld()
         throw .released(path)

@@ -55,4 +55,67 @@ extension RunOnce {
             return false
         }
     }
+
+    /// Tries the write of the marker without executing it, so that a body does not start unless the quota and the ACL
+    /// allow its end to be recorded.
+    ///
+    /// - Returns: `false` if `snapshot` is out of date.
+    private func tryMarker(replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(ZooKeeperError) -> Bool {
+        let marker = makeRecord(.finished, run: RandomUUID.next())
+        var trial = transaction(storing: marker, replacing: snapshot, lease, usesPlaceholder: false)
+        let failingIndex = trial.operations.count
+        // A transaction that fails changes nothing, and so wakes no waiter.
+        trial.check(result, version: .max)
+        do {
+            _ = try await client.direct.commit(trial)
+            return false
+        } catch {
+            switch (error.code, error.failedOperation) {
+            case (_, failingIndex): return true
+            // The caller's next step throws the loss.
+            case (.noNode, Self.leaseCheckIndex): _ = lease.recordDeletedNode()
+            case (.nodeExists, _), (.badVersion, _), (.noNode, _): break
+            default: throw error
+            }
+            return false
+        }
+    }
+
+    static let maximumFingerprintLength: Int = 1024
+
+    /// The bytes of the fingerprint, because `String` considers some different texts equal.
+    var fingerprint: [UInt8]? { options.fingerprint.map { Array($0.utf8) } }
+
+    var startTimeout: LockError {
+        let detail = "the fingerprint was not stored in time, because the result was invalidated or changed; try again"
+        return .session(.timeout(causedBy: .requestTimedOut, operation: "run once", path: path, detail: detail))
+    }
+
+    /// Stores the request's fingerprint before a body starts, so that a different request is rejected even if that body
+    /// fails. Returns the new snapshot, or `nil` if the caller must read again.
+    ///
+    /// - Parameter usesPlaceholder: Whether to create and delete the result's znode first, which keeps the new znode
+    ///   visible on servers that replay their log incorrectly; see ``Placeholder``.
+    func recordStart(replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool)
+        async throws(ZooKeeperError) -> RunOnceSnapshot?
+    {
+        let record = makeRecord(.started, run: RandomUUID.next())
+        let write = transaction(storing: record, replacing: snapshot, lease, usesPlaceholder: usesPlaceholder)
+        do {
+            guard let stat = try await client.direct.commit(write).firstStat else { return nil }
+            return RunOnceSnapshot(record, stat)
+        } catch {
+            switch (error.code, error.failedOperation) {
+            // The caller's next read throws the loss.
+            case (.noNode, Self.leaseCheckIndex): _ = lease.recordDeletedNode()
+            // Only the placeholder needs the `delete` permission, so the write may succeed without it.
+            case (.notAuthorized, _) where usesPlaceholder:
+                return try await recordStart(replacing: snapshot, lease, usesPlaceholder: false)
+            // The result's znode has changed since the snapshot.
+            case (.nodeExists, _), (.badVersion, _), (.noNode, _): break
+            default: throw error
+            }
+            return nil
+        }
+    }
 }

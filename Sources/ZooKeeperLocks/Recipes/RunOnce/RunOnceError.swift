@@ -31,3 +31,37 @@ extension RunOnceError: CustomStringConvertible {
 extension RunOnceError: LocalizedError {
     public var errorDescription: String? { description }
 }
+
+extension RunOnce {
+    /// The error for a call whose path belongs to a request with another ``Options/fingerprint``. Its body has not run.
+    ///
+    /// Its category is `invalidUse`. `current()` can throw only `ZooKeeperError`, so it reports a mismatch with the
+    /// code `invalidArgument`, which has the same category.
+    public struct FingerprintMismatch: LocalizedError, Hashable, CustomStringConvertible {
+        /// The path of the result.
+        public let path: NodePath
+
+        static let detail: String =
+            "the path belongs to a request with another fingerprint; if this is a retry, keep its key and check that "
+            + "it produces the same fingerprint, because the work may already have been done"
+
+        public var description: String { "run once \(path): \(Self.detail)" }
+        public var errorDescription: String? { description }
+    }
+
+    /// The error for a call whose work is already done, but whose result could not be stored. Its body has not run.
+    public struct ResultNotStored: LocalizedError, Hashable, CustomStringConvertible {
+        /// The path of the result.
+        public let path: NodePath
+        /// The process that has done the work. Its log says why the result was not stored.
+        public let owner: Owner?
+
+        var detail: String {
+            "the work has finished" + (owner.map { " in \($0)" } ?? "") + ", but its result could not be stored; "
+                + "if it is safe to repeat, call invalidate() or run 'zklock result invalidate'"
+        }
+
+        public var description: String { "run once \(path): \(detail)" }
+        public var errorDescription: String? { description }
+    }
+}

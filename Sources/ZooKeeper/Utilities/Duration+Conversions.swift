@@ -1,4 +1,11 @@
 extension Duration {
+    /// The duration, capped at 100 years. That is effectively infinite, but can be added to an instant without
+    /// overflow.
+    package var bounded: Duration { min(self, .unlimited) }
+
+    /// The largest value of ``bounded``.
+    static var unlimited: Duration { .seconds(3_155_760_000) }
+
     /// The duration in whole milliseconds, rounded toward zero and limited to the range of `Int64`.
     package var milliseconds: Int64 { whole(perSecond: 1000) }
 
