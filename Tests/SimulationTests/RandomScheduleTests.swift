@@ -26,7 +26,7 @@ extension SimulationTests {
                 "\(summary.watchesJoined) watches shared, \(summary.sessionsEnded) sessions lost,",
                 "\(summary.grantsPostponedAfterGap) grants postponed after a long gap,",
                 "\(summary.reconnectsAfterGap) reconnects for a new lease, \(summary.renewals) paths renewed,",
-                "\(summary.omissions) znodes omitted,",
+                "\(summary.omissions) znodes omitted, \(summary.turns) turns, \(summary.probes) probes of the front,",
                 "\(summary.failures.count) violations, \(ContinuousClock.now - start)")
             for failure in summary.failures.prefix(1) {
                 Issue.record(
@@ -38,6 +38,8 @@ extension SimulationTests {
             #expect(summary.grants > summary.schedules)
             if profile == .replay { #expect(summary.omissions > summary.schedules) }
             if profile == .oldPath { #expect(summary.renewals > summary.schedules / 3) }
+            if profile == .turns { #expect(summary.turns > summary.grants) }
+            if profile == .manyPermits { #expect(summary.probes > summary.schedules) }
             if profile == .tries { #expect(summary.rejectedTries > summary.schedules) }
             if profile == .shared { #expect(summary.watchesJoined > summary.schedules) }
             if profile == .alone { #expect(summary.grantsWithoutList > summary.schedules) }

@@ -111,7 +111,7 @@ struct MultiExplorer {
         var hasher = Hasher()
         let client: Int
         switch step {
-        case .serve, .apply, .straggle, .expire, .delete, .reap: return
+        case .serve, .apply, .straggle, .expire, .delete, .reap, .cleanUpKeys: return
         case .deliver(let number):
             client = number
             Self.add(world.clients[number].toClient[0], to: &hasher)

@@ -20,6 +20,8 @@ extension SimulationTests {
             case keys
             /// Servers restart with the replay bug, among other faults.
             case replay
+            /// Many single locks or keys share transactions.
+            case groupCommit
 
             func setting(seed: UInt64) -> MultiWorld.Setting {
                 var random = SplitMix(seed: seed ^ 0xB0B)
@@ -49,6 +51,13 @@ extension SimulationTests {
                     setting.deletions = random.below(2)
                     setting.hasKeys = random.chance(30)
                 }
+                if self == .groupCommit {
+                    (setting.paths, setting.clients, setting.groups, setting.singles) = (12, 2, 1, 16)
+                    (setting.rounds, setting.groupWindow, setting.hasKeys) = (2, 1 + random.below(2), random.chance(50))
+                    (setting.deletions, setting.pathRemovals) = (random.below(4), random.below(6))
+                    if random.chance(70) { (setting.breaks, setting.expiries) = (random.below(12), random.below(2)) }
+                    setting.hasLateWrites = random.chance(30)
+                }
                 if self == .alone {
                     setting.clients = 1 + random.below(2)
                     setting.groups = 1 + random.below(2)
@@ -77,6 +86,7 @@ extension SimulationTests {
             var grantsWithoutList = 0
             var groupGrantsWithoutList = 0
             var watchesJoined = 0
+            var transactions = (succeeded: 0, failed: 0, lost: 0)
             var failure: (seed: UInt64, violation: MultiWorld.Violation)?
         }
 
@@ -96,6 +106,9 @@ extension SimulationTests {
                     summary.grantsWithoutList += world.grantsWithoutList
                     summary.watchesJoined += world.watchesJoined
                     summary.groupGrantsWithoutList += world.groupGrantsWithoutList
+                    summary.transactions.succeeded += world.transactions.succeeded
+                    summary.transactions.failed += world.transactions.failed
+                    summary.transactions.lost += world.transactions.lost
                     if let violation = world.violation {
                         summary.failure = (seed, violation)
                         break
@@ -126,7 +139,7 @@ extension SimulationTests {
                 "several locks, \(profile.rawValue): seeds \(seeds), \(summary.schedules) schedules, \(summary.bodies) leases,",
                 "\(summary.groupBodies) of several locks, \(summary.grantsWithoutList) grants without a listing,",
                 "\(summary.groupGrantsWithoutList) of several locks, \(summary.watchesJoined) watches shared, \(summary.struck) faults injected,",
-                "\(summary.lateNodesRemoved) late znodes removed, \(ContinuousClock.now - start)"
+                "\(summary.lateNodesRemoved) late znodes removed, shared transactions \(summary.transactions), \(ContinuousClock.now - start)"
             )
             if let (seed, violation) = summary.failure {
                 Issue.record(
@@ -137,6 +150,24 @@ extension SimulationTests {
             #expect(summary.watchesJoined > 0)
             if profile == .late || profile == .keys { #expect(summary.lateNodesRemoved > 0) }
             if profile == .alone { #expect(summary.groupGrantsWithoutList > summary.schedules / 2) }
+            let (succeeded, failed, lost) = summary.transactions
+            if profile == .groupCommit { #expect(succeeded > 0 && failed > 0 && lost > 0) }
+        }
+
+        @Test(arguments: [
+            InjectedGroupBugs(groupsWritesToOneQueue: true), InjectedGroupBugs(resendsAfterLostResponse: true),
+            InjectedGroupBugs(reportsFailureToAllMembers: true),
+        ])
+        func injectedBugOfGroupCommitIsDetected(bugs: InjectedGroupBugs) async throws {
+            let summary = await run(Budget.seeds ?? 1..<201) { seed in
+                var setting = FaultProfile.groupCommit.setting(seed: seed)
+                setting.groupBugs = bugs
+                return setting
+            }
+            let (seed, violation) = try #require(summary.failure, "\(bugs) was not detected")
+            print("\(bugs): seed \(seed): \(violation)")
+            let control = await run(seed..<seed + 1) { FaultProfile.groupCommit.setting(seed: $0) }
+            #expect(control.failure == nil, "seed \(seed) also fails without the bug")
         }
 
         /// An injected bug that breaks deadlock freedom.

@@ -38,6 +38,7 @@ enum MultiOperation: Hashable, Sendable {
     /// The requests for the path of a key, whose responses the client ignores.
     case createPath(NodePath), deletePath(NodePath)
     case leftovers(World.Leftovers.Query)
+    case shared(MultiWorld.SharedRequest, ServerRequest)
 
     var isListing: Bool {
         switch self {
@@ -58,6 +59,7 @@ enum MultiOperation: Hashable, Sendable {
         case .createPath(let path): return .create(path, data: ParentData.empty, mode: .container, acl: [.open])
         case .deletePath(let path): return .delete(path, version: nil)
         case .leftovers(let query): return ServerRequest(query.request)
+        case .shared(_, let request): return request
         }
     }
 
@@ -75,7 +77,7 @@ enum MultiOperation: Hashable, Sendable {
             var result = result
             if case .createParent = question, result.isNodeExistsError { result = .success(.done) }
             return .multi(question.event(result, in: session, paths: paths, isFirst: isFirst))
-        case .watchParent, .createPath, .deletePath, .leftovers: return nil
+        case .watchParent, .createPath, .deletePath, .leftovers, .shared: return nil
         }
     }
 }

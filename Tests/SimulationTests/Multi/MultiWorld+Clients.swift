@@ -39,6 +39,15 @@ struct MultiClient {
     var lastZxid: Int64 = 0
     /// The fast-path state of each queue that this client has used without contention.
     var fastPaths: [NodePath: UncontendedFastPath] = [:]
+    var writes: GroupCommit<MultiWorld.Writer>
+    var keys = KeyTable()
+    var isCleanupScheduled = false
+
+    init(session: Int64, connection: Int, _ setting: MultiWorld.Setting) {
+        self.session = session
+        self.connection = ConnectionID(connection)
+        writes = GroupCommit(window: setting.groupWindow ?? 1, injectedBugs: setting.groupBugs)
+    }
 }
 
 extension MultiWorld {
@@ -69,6 +78,9 @@ extension MultiWorld {
         for clientRequest in failed {
             if case .leftovers(let query) = clientRequest.question {
                 postToLeftovers(number, .response(query, .failure(RequestFailure(.connectionLost))))
+            }
+            if case .shared(let purpose, let request) = clientRequest.question {
+                complete(purpose, .failure(RequestFailure(.connectionLost, outcomeIsUnknown: request.isWrite)), number)
             }
             fail(clientRequest, .connectionLost, isSent: true)
         }
@@ -115,7 +127,8 @@ extension MultiWorld {
         let recipients = observers(of: number).map { ($0, actors[$0].entry) }
         catchUp(number)
         lastConnection += 1
-        clients[number] = MultiClient(session: old.session + 1000, connection: ConnectionID(lastConnection))
+        clients[number] = MultiClient(session: old.session + 1000, connection: lastConnection, setting)
+        for (actor, _) in recipients { actors[actor].key = nil }
         for (actor, entry) in recipients { post(actor, .both(.sessionEnded(.sessionExpired)), of: entry) }
         // Contenders that have re-entered have a new entry number by now, so they ignore these failures.
         for clientRequest in old.parked { fail(clientRequest, .sessionExpired, isSent: false) }
@@ -151,6 +164,7 @@ extension MultiWorld {
                 clientRequest.question.post(answer, session: session, paths: paths, isFirst: isFirst),
                 of: clientRequest.entry)
             if case .leftovers(let query) = clientRequest.question { postToLeftovers(number, .response(query, answer)) }
+            if case .shared(let purpose, _) = clientRequest.question { complete(purpose, answer, number) }
             completeSharedWatches(of: clientRequest, answer.map { _ in }, number)
         case .event(let event):
             clients[number].lastZxid = max(clients[number].lastZxid, servers[number].tree.lastZxid)

@@ -25,6 +25,9 @@ struct MultiAttempt {
     var nodes: [NodePath] = []
     var czxid: Int64 = 0
     var session: Int64 = 0
+    var key: KeyTable.KeyID?
+    /// Whether the previous entry failed because another session had created the key's path.
+    var hasFoundKeyPath = false
     var pauses: [(post: MultiEvent, pause: QueueMachine.Pause)] = []
 
     func isOwn(_ name: String) -> Bool { ContenderName.isName(name, of: "a\(number).\(entry)") }
@@ -80,7 +83,7 @@ enum MultiEvent {
 }
 
 extension MultiWorld {
-    private var policy: QueuePolicy { QueuePolicy(claim: .exclusive, pathIsTemporary: setting.hasKeys) }
+    var policy: QueuePolicy { QueuePolicy(claim: .exclusive, pathIsTemporary: setting.hasKeys) }
 
     // MARK: Rounds
 
@@ -133,7 +136,7 @@ extension MultiWorld {
     mutating func leave(_ number: Int) {
         contenders[number].isLeaving = true
         for actor in contenders[number].actors {
-            post(actor, .both(actors[actor].isHolding ? .release : .giveUp(.cancelled)))
+            post(actor, .both(actors[actor].isHolding ? .release : .giveUp(actor % 2 == 0 ? .cancelled : .timedOut)))
         }
     }
 
@@ -193,8 +196,11 @@ extension MultiWorld {
     }
 
     private mutating func perform(_ action: QueueMachine.Action, _ actor: Int, in queue: Int?) {
-        if case .send(.create) = action, case .queue(let machine) = actors[actor].machine, setting.hasKeys {
-            createPaths(ifAhead: QueueAccess.entry(of: machine), actor)
+        if case .queue(let machine) = actors[actor].machine {
+            if setting.groupWindow != nil, submitWrite(action, of: machine, actor) { return }
+            if case .send(.create) = action, setting.hasKeys {
+                createPaths(ifAhead: QueueAccess.entry(of: machine), actor)
+            }
         }
         if let operation = QueueOperation(action) {
             return join(actor, operation, in: queue) ? () : send(actor, .operation(queue, operation))
@@ -249,7 +255,7 @@ extension MultiWorld {
         }
     }
 
-    private mutating func createPaths(ifAhead entry: QueueAccess.Entry, _ actor: Int) {
+    mutating func createPaths(ifAhead entry: QueueAccess.Entry, _ actor: Int) {
         guard entry == .direct(createsPathAhead: true) else { return }
         for path in actors[actor].paths { send(actor, .createPath(path)) }
     }
@@ -292,7 +298,10 @@ extension MultiWorld {
     private mutating func ended(_ actor: Int) {
         actors[actor].hasEnded = true
         actors[actor].pauses = []
-        for path in actors[actor].paths where setting.hasKeys { send(actor, .deletePath(path)) }
+        for path in actors[actor].paths where setting.hasKeys && actors[actor].key == nil {
+            send(actor, .deletePath(path))
+        }
+        leaveKey(actor)
         let client = clients[actors[actor].client]
         // The UUIDs of one entry differ only in their last digits.
         let identifier = World.uuid(actor, entry: actors[actor].entry).dropLast(12)

@@ -4,7 +4,7 @@
 
 /// Models how `Session`, `Contender` and `MultiLockDriver` use `UncontendedFastPath`.
 extension MultiWorld {
-    private mutating func change<Value>(_ client: Int, _ path: NodePath, _ body: (inout UncontendedFastPath) -> Value)
+    mutating func change<Value>(_ client: Int, _ path: NodePath, _ body: (inout UncontendedFastPath) -> Value)
         -> Value
     {
         body(&clients[client].fastPaths[path, default: setting.fastPath ?? UncontendedFastPath()])
@@ -14,8 +14,12 @@ extension MultiWorld {
     mutating func takesFastPath(_ actor: Int) -> Bool {
         // Any prediction of `KeyTable` must be safe, so half of the attempts expect their keys to be unused.
         if setting.hasKeys, case .multi = actors[actor].machine { return actor % 2 == 0 }
-        guard setting.fastPath != nil else { return false }
         let (client, paths) = (actors[actor].client, actors[actor].paths)
+        if setting.groupWindow != nil, case .queue = actors[actor].machine {
+            // Only an entry that expects an empty queue can join a group.
+            return setting.hasKeys ? clients[client].keys.expectsMissingPath(paths[0]) : actor % 5 != 0
+        }
+        guard setting.fastPath != nil else { return false }
         guard paths.allSatisfy({ clients[client].fastPaths[$0]?.isLikelyEmpty ?? false }) else { return false }
         for path in paths { _ = change(client, path) { $0.useIfAvailable() } }
         return true
@@ -42,7 +46,7 @@ extension MultiWorld {
             guard let entered = try? GroupRequest.entered(.success(reply), paths).get() else { return false }
             return recordCreate(client, entered.names, paths)
         case (.operation(nil, .ofMachine(.delete)), .success), (.ofGroup(.removeAll), .success):
-            for place in clientRequest.releasedPositions { recordDelete(client, place, clientRequest) }
+            for place in clientRequest.releasedPositions { recordDelete(client, place) }
         default: break
         }
         return false
@@ -79,16 +83,13 @@ extension MultiWorld {
         return known
     }
 
-    private mutating func recordDelete(_ client: Int, _ place: MultiRequest.Position, _ clientRequest: MultiRequest) {
+    mutating func recordDelete(_ client: Int, _ place: MultiRequest.Position) {
         let attempt = change(client, place.path) { vacancy -> Int? in
             vacancy.recordDelete(sequence: place.last)
             return vacancy.requestWatchIfNeeded()
         }
         guard let attempt else { return }
         let question = MultiOperation.watchParent(place.path, attempt: attempt)
-        submit(
-            MultiRequest(
-                actor: clientRequest.actor, entry: clientRequest.entry, question: question,
-                request: question.request([])), client)
+        submit(MultiRequest(actor: 0, entry: 0, question: question, request: question.request([])), client)
     }
 }

@@ -28,6 +28,9 @@ struct MultiWorld {
         var hasLateWrites = false
         /// Whether the locks are keys, whose paths the clients create with each entry and delete after it.
         var hasKeys = false
+        /// If set, single locks share transactions once this many writes are in flight, and their keys use a ``KeyTable``.
+        var groupWindow: Int?
+        var groupBugs = InjectedGroupBugs.none
         var expiries = 0
         var cancellations = 0
         var deletions = 0
@@ -58,7 +61,7 @@ struct MultiWorld {
     }
 
     enum Step: Hashable {
-        case enter(Int), endBody(Int), pause(Int, Int)
+        case enter(Int), endBody(Int), pause(Int, Int), cleanUpKeys(Int)
         case serve(Int), apply(Int), deliver(Int), straggle(Int), reconnect(Int), renew(Int), noticeTakeover(Int)
         case cut(Int), lapse(Int), expire(Int), giveUp(Int), delete(NodePath), reap(NodePath)
         /// The client's server restarts, and the fault affects these contenders.
@@ -108,6 +111,9 @@ struct MultiWorld {
     var lateNodesRemoved = 0
     /// The name prefixes of the znodes that ``LeftoverNodes`` is responsible for.
     var abandonedPrefixes: [String] = []
+    var sentWrites: [[Member]] = []
+    /// The outcomes of the transactions that several writes have shared.
+    var transactions = (succeeded: 0, failed: 0, lost: 0)
     var violation: Violation?
     var lastConnection = 0
     /// The trace, which is recorded only when a run is replayed.
@@ -119,7 +125,7 @@ struct MultiWorld {
         random = SplitMix(seed: seed)
         paths = (0..<setting.paths).map { NodePath(unchecked: "/p\($0)") }
         servers = Array(repeating: MultiServer(), count: setting.clients)
-        clients = (0..<setting.clients).map { MultiClient(session: Int64($0 + 1), connection: ConnectionID($0)) }
+        clients = (0..<setting.clients).map { MultiClient(session: Int64($0 + 1), connection: $0, setting) }
         lastConnection = setting.clients
         for number in 0..<setting.groups + setting.singles {
             let isGroup = number < setting.groups
@@ -167,6 +173,7 @@ struct MultiWorld {
         if !unfinished.isEmpty { return report(.deadlock, unfinished) }
         let nodes = contenderNodes + witnessNodes
         if !nodes.isEmpty { report(.leftover, "znodes left behind: \(nodes)") }
+        checkKeysAtEnd()
     }
 
     /// All contender znodes in the leader's tree.
@@ -222,6 +229,7 @@ struct MultiWorld {
             if !client.toClient.isEmpty { steps.append(.deliver(number)) }
             if !client.stragglers.isEmpty, mayWrite { steps.append(.straggle(number)) }
             if !client.isConnected { steps.append(.reconnect(number)) }
+            if client.isCleanupScheduled { steps.append(.cleanUpKeys(number)) }
             if client.isTakenOver { steps.append(.noticeTakeover(number)) }
             if !client.leaseIsValid, client.isConnected, !client.isExpired { steps.append(.renew(number)) }
         }
@@ -245,6 +253,7 @@ struct MultiWorld {
             }
         }
         if budget.deletions > 0, mayWrite { steps += contenderNodes.map { .delete($0) } }
+        if budget.deletions > 0, mayWrite, setting.groupWindow != nil { steps += witnessNodes.map { .delete($0) } }
         if budget.pathRemovals > 0, mayWrite {
             steps += paths.filter { tree.nodes[$0]?.children.isEmpty == true }.map { .reap($0) }
         }
@@ -259,6 +268,7 @@ struct MultiWorld {
         case .pause(let number, let index):
             let pause = actors[number].pauses.remove(at: index)
             post(number, pause.post, of: actors[number].entry)
+        case .cleanUpKeys(let number): cleanUpKeys(number)
         case .serve(let number): serve(number)
         case .apply(let number): apply(number)
         case .deliver(let number): deliver(number)

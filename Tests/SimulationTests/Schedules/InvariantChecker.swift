@@ -32,6 +32,9 @@ struct InvariantChecker {
     /// The largest token that was granted under a valid lease.
     var lastToken: Int64 = 0
     var grants = 0
+    var turns = 0
+    /// The number of listings that the front of a semaphore has replaced.
+    var probes = 0
     /// The number of grants to contenders that did not list the queue.
     var grantsWithoutList = 0
     /// The number of times that only a long gap between responses prevented a grant. See `LeaseIntervals.longestGap`.
@@ -96,6 +99,7 @@ extension World {
             valid.append(contender.number)
         }
         checkPromptGrants()
+        checkProcesses()
         if !mayHoldTogether(valid) {
             checker.overlaps += 1
             let names = valid.map { "c\($0) (\(contenders[$0].own?.name ?? ""))" }

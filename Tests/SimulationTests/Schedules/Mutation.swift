@@ -37,6 +37,9 @@ enum Mutation: String, CaseIterable, Sendable {
     case tryRejectedByAnIdleHolder
     case witnessIgnored
     case lostNodeTakenForDeleted
+    case failedProbeTakenForDeletion
+    case turnLimitIgnored, turnAfterTheLoss, waitingTasksStranded, turnTokenReused, turnEntryLeaked,
+        lingerDespiteWaiters
 
     var injectedBugs: SimulationBugs {
         var rules = SimulationBugs()
@@ -79,6 +82,13 @@ enum Mutation: String, CaseIterable, Sendable {
         case .tryRejectedByAnIdleHolder: rules.rejectsTriesBehindTurns = true
         case .witnessIgnored: rules.queue.ignoresWitnesses = true
         case .lostNodeTakenForDeleted: rules.queue.trustsMissingNodeAfterReconnect = true
+        case .failedProbeTakenForDeletion: rules.queue.takesFailedProbeForDeletion = true
+        case .turnLimitIgnored: rules.turns.ignoresMaxConsecutive = true
+        case .turnAfterTheLoss: rules.turns.grantsAfterLoss = true
+        case .waitingTasksStranded: rules.turns.strandsWaiters = true
+        case .turnTokenReused: rules.turns.reusesFencingToken = true
+        case .turnEntryLeaked: rules.turns.leaksQueueEntry = true
+        case .lingerDespiteWaiters: rules.turns.lingersDespiteContenders = true
         }
         return rules
     }
@@ -152,6 +162,12 @@ enum Mutation: String, CaseIterable, Sendable {
             setting.addTries()
             setting.turnClients = setting.clients
         case .witnessIgnored, .lostNodeTakenForDeleted: setting.faultyReplays = 300
+        case .failedProbeTakenForDeletion:
+            (setting.recipe, setting.probesFront, setting.throttled) = (.semaphore(permits: 2, most: 1), true, 10)
+        case .turnLimitIgnored, .turnAfterTheLoss, .waitingTasksStranded, .turnTokenReused, .turnEntryLeaked,
+            .lingerDespiteWaiters:
+            setting.addTurns()
+            setting.abandonments = 1000
         case .dataChangeGrants: setting.externalWrites = 300
         case .releaseRecordOfANonHead:
             setting.timeoutPercent = 60

@@ -35,6 +35,8 @@ enum Profile: String, CaseIterable, Sendable {
     case stalls
     /// Followers restart, and omit or lose contenders' znodes.
     case replay
+    /// The tasks of some clients take turns, alongside a few plain contenders.
+    case turns
 
     func setting(seed: UInt64) -> Setting {
         var random = SplitMix(seed: seed ^ 0x5EED)
@@ -48,6 +50,7 @@ enum Profile: String, CaseIterable, Sendable {
         if random.chance(30) { setting.memberDelay = 1...100 }
         if random.chance(30) { setting.clientDelay = 1...100 }
         let often = random.chance(50)
+        setting.probesFront = seed.isMultiple(of: 2)
         switch self {
         case .crowd:
             setting.contenders = 20 + random.below(31)
@@ -149,6 +152,9 @@ enum Profile: String, CaseIterable, Sendable {
             if random.chance(30) { setting.recipe = .semaphore(permits: 3, most: 2) }
             if random.chance(50) { setting.breaks = 500 }
             if random.chance(30) { setting.pathRemovals = 500 }
+        case .turns:
+            if often { setting.addFaults(&random) } else { (setting.breaks, setting.abandonments) = (1000, 2000) }
+            setting.addTurns()
         case .alone:
             setting.clients = 2 + random.below(2)
             setting.contenders = setting.clients * (6 + random.below(10))
@@ -175,6 +181,11 @@ extension Setting {
         firstSequence = (random.chance(50) ? 1 << 30 : .max) - Int32(random.below(6))
         // A renewal delays readers and requests for permits.
         maxGrantDelay = nil
+    }
+
+    mutating func addTurns() {
+        (contenders, clients, turnClients, turnTasks) = (2, 3, 3, 5)
+        (meanArrivalTime, meanHoldTime, meanWaitTimeout) = (500, 40, 300)
     }
 
     mutating func addTries() {

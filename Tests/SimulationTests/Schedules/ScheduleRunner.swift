@@ -8,6 +8,8 @@ struct ScheduleRunner: Sendable {
     struct Summary: Sendable {
         var schedules = 0
         var grants = 0
+        var turns = 0
+        var probes = 0
         var grantsWithoutList = 0
         var grantsPostponedAfterGap = 0
         var reconnectsAfterGap = 0
@@ -22,6 +24,8 @@ struct ScheduleRunner: Sendable {
         mutating func add(_ other: Summary) {
             schedules += other.schedules
             grants += other.grants
+            turns += other.turns
+            probes += other.probes
             grantsWithoutList += other.grantsWithoutList
             grantsPostponedAfterGap += other.grantsPostponedAfterGap
             reconnectsAfterGap += other.reconnectsAfterGap
@@ -58,6 +62,8 @@ struct ScheduleRunner: Sendable {
             world.run()
             summary.schedules += 1
             summary.grants += world.checker.grants
+            summary.turns += world.checker.turns
+            summary.probes += world.checker.probes
             summary.renewals += world.checker.renewals
             summary.rejectedTries += world.checker.rejectedTries
             summary.grantsWithoutList += world.checker.grantsWithoutList

@@ -19,6 +19,10 @@ struct Setting: Hashable, Sendable {
     var privateClients = 0
     /// The number of clients whose records say that they take turns.
     var turnClients = 0
+    /// If positive, each of those clients has up to this many tasks, which really take turns.
+    var turnTasks = 0
+    /// Whether a semaphore's waiters probe the front of the queue instead of listing it again.
+    var probesFront = false
     /// The number of clients that send reads in place of `sync` until their first contender arrives. See `LeaseDemand`.
     var readingClients = 0
     /// The number of contenders. Several of them may share a client, and therefore a session.

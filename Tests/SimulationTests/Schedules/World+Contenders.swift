@@ -32,6 +32,8 @@ struct SimulatedContender {
 
     /// Whether the contender will downgrade to a read lock.
     var downgrades = false
+    /// The number by which a ``TurnProcess`` knows the contender, if its tasks share it.
+    var turnNode: Int?
 
     init(number: Int, client: Int, onlyIfAvailable: Bool, policy: QueuePolicy, rules: InjectedBugs) {
         self.number = number
@@ -131,6 +133,24 @@ extension World {
         contenders[number].isBusy = false
     }
 
+    mutating func send(_ operation: QueueOperation, for number: Int) {
+        let client = contenders[number].client
+        let entry = contenders[number].entry
+        let request =
+            if case .ofMachine(.flush) = operation, injectedBugs.syncsForFlush { ServerRequest.sync } else {
+                operation.request(
+                    on: Self.path, contenders[number].machine.policy, acl: clients[client].acl,
+                    record: takesTurns(number) ? Self.turnRecord : [])
+            }
+        if case .ofMachine(.replace(let name, _)) = operation, injectedBugs.downgradesInTwoSteps {
+            let delete = ServerRequest.delete(Self.path.appending(unchecked: name), version: nil)
+            return submit(delete, for: .contender(number, entry: entry, operation), client)
+        }
+        if case .ofMachine(.verify) = operation { reconnectIfLeaseIsStuck(client) }
+        let leaves = recordDeleteSent(client, number, operation)
+        submit(request, for: .contender(number, entry: entry, operation), client, leaves: leaves)
+    }
+
     private mutating func perform(_ number: Int, _ action: QueueMachine.Action) {
         note("c\(number) -> \(action)")
         checkAction(number, action)
@@ -147,26 +167,19 @@ extension World {
         if let operation = QueueOperation(action) {
             if operation.isListing { contenders[number].hasListed = true }
             if join(number, operation) { return }
-            let request =
-                if case .ofMachine(.flush) = operation, injectedBugs.syncsForFlush { ServerRequest.sync } else {
-                    operation.request(
-                        on: Self.path, contenders[number].machine.policy, acl: clients[client].acl,
-                        record: takesTurns(number) ? Self.turnRecord : [])
-                }
-            if case .ofMachine(.replace(let name, _)) = operation, injectedBugs.downgradesInTwoSteps {
-                let delete = ServerRequest.delete(Self.path.appending(unchecked: name), version: nil)
-                return submit(delete, for: .contender(number, entry: entry, operation), client)
-            }
-            if case .send(.verify) = action { reconnectIfLeaseIsStuck(client) }
-            let leaves = recordDeleteSent(client, number, operation)
-            return submit(request, for: .contender(number, entry: entry, operation), client, leaves: leaves)
+            if !probeFront(insteadOf: operation, number) { send(operation, for: number) }
+            return
         }
+        let turnNode = contenders[number].turnNode
+        defer { if let turnNode { report(action, toProcess: client, node: turnNode) } }
         switch action {
         case .grant(let own):
             contenders[number].own = own
             contenders[number].isInBody = true
             contenders[number].session = clients[client].session
-            eventQueue.add(.bodyEnds(contender: number), at: now + random.waiting(mean: setting.meanHoldTime))
+            if turnNode == nil {
+                eventQueue.add(.bodyEnds(contender: number), at: now + random.waiting(mean: setting.meanHoldTime))
+            }
             eventQueue.add(.holdBecameLong(contender: number), at: now + 100)
             if contenders[number].downgrades {
                 eventQueue.add(.downgrade(contender: number), at: now + random.waiting(mean: setting.meanHoldTime / 3))
@@ -176,6 +189,7 @@ extension World {
         case .lose:
             // The body is cancelled. It ends when it notices the cancellation, which releases the lock.
             contenders[number].isLost = true
+            guard turnNode == nil else { break }
             let stopMargin = clients[client].lease.intervals.stopMargin.milliseconds
             eventQueue.add(.bodyEnds(contender: number), at: now + random.within(0...stopMargin / 2))
         case .pause(let pause, let step):

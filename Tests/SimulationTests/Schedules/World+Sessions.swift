@@ -33,6 +33,8 @@ struct Client {
         case headRecord(Int, entry: Int, QueueMachine.HeadRecord)
         case renewal(client: Int, round: Int, index: Int)
         case touchCheck(Int, entry: Int)
+        case probe(Int, index: Int)
+        case turns(Int, node: Int)
         case leftovers(client: Int, session: Int64, World.Leftovers.Query)
         case heartbeat(client: Int, session: Int64, [World.HeartbeatCheck])
     }
@@ -55,6 +57,8 @@ struct Client {
     enum Watcher: Hashable {
         case contender(Int, entry: Int, QueueOperation)
         case vacancy(Int)
+        case probe(Int)
+        case turns(node: Int)
     }
 
     let number: Int
@@ -84,6 +88,7 @@ struct Client {
     var lastReceived: Int64 = 0
     var frozenUntil: Int64 = 0
     var attempts = 0
+    var front: QueueFront?
     var leftovers = World.Leftovers()
     var renewal: World.Renewal?
     var renewalSchedule = RenewalSchedule()
@@ -107,6 +112,9 @@ struct Client {
         lease = Session.LeaseRenewal(settings, timeout: .milliseconds(timeout))
         lease.clock = LeaseClock(timeout: lease.clock.timeout, configuration: settings.clock, injectedBugs: rules.lease)
     }
+
+    /// A number that differs for each connection.
+    var epoch: UInt64 { UInt64(attempts) }
 
     func isValid(at now: Int64) -> Bool {
         lease.clock.validUntil.map { $0.milliseconds > now } ?? false
@@ -205,6 +213,8 @@ extension World {
                 switch watcher {
                 case .contender(let contender, let entry, let operation):
                     if let machineEvent = operation.event(event.kind) { post(contender, machineEvent, of: entry) }
+                case .probe(let id): probeWatchFired(id)
+                case .turns(let node): foundContenders(number, node: node)
                 case .vacancy(let attempt):
                     if attempt > clients[number].lastForgottenWatch {
                         clients[number].fastPath.recordWatchEnded(attempt)
@@ -270,7 +280,15 @@ extension World {
             post(contender, record.success, of: entry)
         }
         completeRenewalRequest(request, result.mapError { RequestFailure($0.code, outcomeIsUnknown: $0.mayBeExecuted) })
+        if case .probe(let id, _) = request.sender {
+            clients[number].watches.add(.probe(id), for: request.request, result)
+        }
+        if case .turns(_, let node) = request.sender {
+            clients[number].watches.add(.turns(node: node), for: request.request, result)
+        }
         completeTouchRead(request, result.mapError { RequestFailure($0.code) }, number)
+        completeProbeRequest(request, result.mapError { RequestFailure($0.code) })
+        completeTurnListing(request, result.mapError { RequestFailure($0.code) })
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {
             clients[number].watches.add(.contender(contender, entry: entry, operation), for: request.request, result)
@@ -290,7 +308,7 @@ extension World {
                     .create(node, data: [], mode: .ephemeral, acl: clients[number].acl), for: request.sender, number)
             }
             let answer: Result<QueueResponse, RequestFailure> = result.map { reply in
-                response(to: operation, reply, number)
+                QueueResponse(to: operation, reply, in: clients[number].session)
             }.mapError { refusal in
                 RequestFailure(refusal.code, outcomeIsUnknown: refusal.mayBeExecuted && operation.isWrite)
             }
@@ -308,19 +326,13 @@ extension World {
         }
     }
 
-    private func response(to operation: QueueOperation, _ reply: Reply, _ number: Int) -> QueueResponse {
-        guard case .ofMachine(.create(let prefix)) = operation else {
-            return QueueResponse(reply, in: clients[number].session)
-        }
-        let entry = QueueWrite(path: Self.path, kind: .enter(prefix: prefix, record: [], acl: [], createsPath: false))
-        return QueueWrite.outcomes(of: [entry], reply)?.first?.response ?? .done
-    }
-
     mutating func fail(_ request: Client.Request, _ code: ZooKeeperError.Code, isSent: Bool) {
         completeHeartbeat(request)
         completeLastRead(request)
         completeLeftoversRequest(request, .failure(RequestFailure(code)))
         completeCheckRequest(request, .failure(RequestFailure(code)))
+        completeProbeRequest(request, .failure(RequestFailure(code)))
+        completeTurnListing(request, .failure(RequestFailure(code)))
         completeRenewalRequest(
             request, .failure(RequestFailure(code, outcomeIsUnknown: isSent && request.request.isWrite)))
         guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {

@@ -10,8 +10,11 @@ extension World {
     }
 
     mutating func shareListing(in result: Result<Reply, TransportError>, _ client: Int) {
-        guard case .semaphore = setting.recipe, case .success(.children(let names, _)) = result else { return }
+        guard case .semaphore(let permits, _) = setting.recipe, case .success(.children(let names, let stat)) = result
+        else { return }
         let listing = QueueListing(names)
+        let basis = QueueFront.Basis(stat, epoch: clients[client].epoch)
+        if setting.probesFront { clients[client].front = QueueFront(listing, basis, permits: permits) }
         for number in attached(to: client) { post(number, .listingShared(listing), of: contenders[number].entry) }
     }
 

@@ -19,6 +19,7 @@ struct World {
         case giveUp(contender: Int)
         case bodyEnds(contender: Int)
         case downgrade(contender: Int)
+        case turn(client: Int, TurnProcess.Event)
         case holdBecameLong(contender: Int)
         case leftoversTimer(client: Int, session: Int64)
         case leftoversPause(client: Int, session: Int64)
@@ -42,6 +43,9 @@ struct World {
     var eventQueue = EventQueue<ScheduledEvent>()
     var clients: [Client] = []
     var contenders: [SimulatedContender] = []
+    /// The processes of the first clients, if those take turns.
+    var processes: [TurnProcess] = []
+    var probes: [Int: Probe] = [:]
     var checker = InvariantChecker()
     /// The availability checks in progress, by contender.
     var checks: [Int: Check] = [:]
@@ -103,6 +107,7 @@ struct World {
             contenders[number].isScheduled = true
             eventQueue.add(.arrive(contender: number), at: random.waiting(mean: setting.meanArrivalTime))
         }
+        addProcesses()
         prepareParent()
         eventQueue.add(.runElections, at: 100)
         for fault in Fault.allCases { plan(fault) }
@@ -125,9 +130,7 @@ struct World {
     /// Runs the schedule with faults, then continues without faults until all contenders have finished.
     mutating func run() {
         // Background requests continue even after all contenders have finished.
-        while now < setting.length, !checker.isDecided,
-            setting.backgroundRequestInterval != nil || !contenders.allSatisfy(\.hasEnded)
-        {
+        while now < setting.length, !checker.isDecided, setting.backgroundRequestInterval != nil || !haveCallersEnded {
             advance(to: min(setting.length, now + setting.tick))
         }
         guard !checker.isDecided else { return }
@@ -141,13 +144,15 @@ struct World {
         for contender in contenders where !contender.hasEnded {
             checker.report("c\(contender.number) is stuck in \(contender.machine.phase)")
         }
+        for (client, process) in processes.enumerated() where !process.isFinished {
+            checker.report("the tasks of process \(client) never finish")
+        }
         let left = checker.contenderNames.keys.sorted() + checker.witnesses.keys.sorted()
         if !left.isEmpty { checker.report("znodes left behind: \(left)") }
     }
 
-    private var isFinished: Bool {
-        contenders.allSatisfy(\.hasEnded) && checker.isPathEmpty && clients.allSatisfy { $0.renewal == nil }
-    }
+    private var haveCallersEnded: Bool { contenders.allSatisfy(\.hasEnded) && processes.allSatisfy(\.isFinished) }
+    private var isFinished: Bool { haveCallersEnded && checker.isPathEmpty && clients.allSatisfy { $0.renewal == nil } }
 
     /// Creates the lock path in advance if the schedule needs a specific first sequence number.
     private mutating func prepareParent() {
@@ -253,6 +258,7 @@ struct World {
         case .giveUp(let contender): giveUp(contender)
         case .bodyEnds(let contender): endBody(contender)
         case .downgrade(let contender): downgrade(contender)
+        case .turn(let client, let event): handle(event, inProcess: client)
         case .holdBecameLong(let contender): post(contender, .holdBecameLong)
         case .leftoversTimer(let client, let session):
             if clients[client].session == session { postToLeftovers(client, .timerFired) }
@@ -275,6 +281,7 @@ struct World {
 struct SimulationBugs: Hashable, Sendable {
     var queue = InjectedBugs.none
     var lease = LeaseClock<Uptime>.InjectedBugs.none
+    var turns = InjectedTurnBugs.none
     var fastPath = UncontendedFastPath.InjectedBugs()
     /// A contender reuses its UUID in the next session.
     var reusesUUID = false

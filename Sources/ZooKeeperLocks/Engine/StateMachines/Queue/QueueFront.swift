@@ -49,12 +49,14 @@ struct QueueFront: Sendable {
         contenders = listing.contenders
     }
 
+    func contains(_ name: ContenderName) -> Bool { contenders.dropFirst(contenders.count(before: name)).first == name }
+
     /// Returns whether the waiter is known, and so near the front that probes are cheaper than a listing.
     ///
     /// - Parameter watchedRecordSize: If the probes set watches, the expected size of the record that each downloads.
     func reaches(_ waiter: ContenderName, watchedRecordSize: Int? = nil) -> Bool {
         let ahead = contenders.count(before: waiter)
-        guard ahead < Self.maximumProbes, contenders.dropFirst(ahead).first == waiter else { return false }
+        guard ahead < Self.maximumProbes, contains(waiter) else { return false }
         // A watch needs another request to remove it.
         let costOfWatch = watchedRecordSize.map { Self.contendersPerRequest + $0 / Self.bytesPerListedContender } ?? 0
         // The waiter's own znode and the semaphore's path are read too.
