@@ -1,4 +1,6 @@
 #if Tools && canImport(Glibc)
+import ZooKeeper
+
 extension TestEnsemble {
     /// Waits until exactly one member is the leader and forms a quorum with its followers, and returns that member.
     ///
@@ -45,13 +47,7 @@ extension TestEnsemble {
 
     /// Returns the mode that each member reports, ordered by member number.
     private func modes() async -> [(member: TestServer, mode: String?)] {
-        let modes = await withTaskGroup { group in
-            for (index, member) in members.enumerated() {
-                group.addTask { (index, await member.mode()) }
-            }
-            return await group.reduce(into: [Int: String]()) { $0[$1.0] = $1.1 }
-        }
-        return members.enumerated().map { ($1, modes[$0]) }
+        await members.concurrentMap { (member: $0, mode: await $0.mode()) }
     }
 }
 #endif

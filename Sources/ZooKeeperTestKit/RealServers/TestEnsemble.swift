@@ -1,4 +1,6 @@
 #if Tools && canImport(Glibc)
+import ZooKeeper
+
 /// An ensemble of real ZooKeeper servers for tests. Each server runs as a child process with its own directory.
 ///
 /// ```swift
@@ -125,12 +127,7 @@ public final class TestEnsemble: Sendable {
     ///
     /// - Throws: Any error thrown by `TestServer.restart`. Some members may still be running after an error.
     public func start() async throws {
-        try await withThrowingTaskGroup { group in
-            for member in members where !member.isRunning {
-                group.addTask { try await member.restart() }
-            }
-            try await group.waitForAll()
-        }
+        _ = try await members.filter { !$0.isRunning }.concurrentMap { try await $0.restart() }
     }
 
     /// Gracefully stops all members concurrently, as `TestServer.stop` does for one.
@@ -138,31 +135,12 @@ public final class TestEnsemble: Sendable {
     /// Returns once their processes have exited, even if the task is cancelled. Call ``start()`` to start them again
     /// with the same ports and data.
     public func stop() async {
-        await withTaskGroup { group in
-            for member in members {
-                group.addTask { await member.stop() }
-            }
-        }
+        _ = await members.concurrentMap { await $0.stop() }
     }
 
     /// Permanently shuts down all members and removes their directories, even if the task is cancelled.
     func end() async throws(TestKitError) {
-        let errors = await withTaskGroup { group in
-            for member in members {
-                group.addTask { () async -> TestKitError? in
-                    do throws(TestKitError) {
-                        try await member.end()
-                        return nil
-                    } catch {
-                        return error
-                    }
-                }
-            }
-            return await group.reduce(into: [TestKitError]()) { errors, error in
-                if let error { errors.append(error) }
-            }
-        }
-        if let error = errors.first { throw error }
+        _ = try await members.concurrentMap { member async throws(TestKitError) in try await member.end() }
     }
 }
 #endif

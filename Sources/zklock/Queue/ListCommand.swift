@@ -90,7 +90,7 @@ struct ListCommand: AsyncParsableCommand {
         let search = contents.search
         let jobs = contents.jobs
         if jobs.contains(where: { $0.path == path }) {
-            queue.others.removeAll(where: QueueSnapshot.jobNodeNames.contains)
+            queue.others.removeAll(where: ChildName.jobNodes.contains)
         }
         let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
         // Next to items, results or a blocked lock, the message that no locks are held would suggest that nothing was found.
@@ -135,7 +135,7 @@ struct ListCommand: AsyncParsableCommand {
             }
         } else {
             let others = contents.queue.others
-            if others.contains(where: QueueSnapshot.jobNodeNames.contains) { contents.search.possibleJobs = [path] }
+            if others.contains(where: ChildName.jobNodes.contains) { contents.search.possibleJobs = [path] }
             contents.search.unmatchedWitnesses = others.filter { ChildName($0) == .witness }.map(
                 path.appending(unchecked:))
         }

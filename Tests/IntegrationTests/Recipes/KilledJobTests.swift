@@ -54,7 +54,7 @@ import ZooKeeperTestKit
                 let number = Int((run.scheduledTime.timeIntervalSince1970 * 1000).rounded()) / period
                 let start = first ?? number
                 first = start
-                #expect(try await client.queue(of: path).others.sorted() == QueueSnapshot.jobNodeNames.sorted())
+                #expect(try await client.queue(of: path).others.sorted() == ChildName.jobNodes.sorted())
                 if hasRestarted, number >= start + periodCount { return start..<number + 1 }
                 // Avoid the periods around a kill, because a new leader restarts the killed runner's session timeout.
                 if !hasRestarted, number % crashInterval == 1 {

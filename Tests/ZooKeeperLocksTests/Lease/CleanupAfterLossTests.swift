@@ -180,7 +180,7 @@ import _ZooKeeperMutex
     func nestedJobRecordsItsOutcomeInTheBackground() async throws {
         let (began, mayEnd) = (Promise<Lease>(), Promise<Void>())
         let path = try NodePath("/job")
-        try await expectPromptEnd(leaving: path, contenders: JobStore.nodeNames.count) { client in
+        try await expectPromptEnd(leaving: path, contenders: ChildName.jobNodes.count) { client in
             try await client.schedule(path, every: .seconds(1_000_000), options: .init(makesUpMissedPeriod: true))
                 .run { _, lease in
                     began.resolve(lease)

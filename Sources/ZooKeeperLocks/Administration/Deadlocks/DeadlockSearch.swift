@@ -130,10 +130,10 @@ struct DeadlockSearch {
         // An entry does not show whether its data was empty or unreadable, so read such znodes again.
         for entry in queue.waiting where entry.owner == nil && entry.identifier == nil {
             do throws(ZooKeeperError) {
-                _ = try await client.get(entry.node)
+                _ = try await client.getIfExists(entry.node)
             } catch {
-                if error.code == .notAuthorized { return true }
-                guard error.code == .noNode else { throw error }
+                guard error.code == .notAuthorized else { throw error }
+                return true
             }
         }
         return false

@@ -102,7 +102,7 @@ enum LockSearch {
                 if let lock = finding.lock { found.locks.append(lock) }
                 found.holdingSince[visit.path] = finding.holdingSince
                 found.permitUsage[visit.path] = finding.permitUsage
-                if finding.beneath.contains(where: { JobStore.nodeNames.contains(String($0.name)) }) {
+                if finding.beneath.contains(where: { ChildName($0.nameString) == .jobNode }) {
                     found.possibleJobs.append(visit.path)
                 }
                 for child in finding.beneath {

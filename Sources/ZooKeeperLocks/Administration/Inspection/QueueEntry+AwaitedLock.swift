@@ -15,7 +15,12 @@ extension QueueEntry {
             next = []
             let heads = try await level.concurrentMap { path async throws(ZooKeeperError) -> QueueEntry? in
                 if let head = known[path] { return head }
-                return try await Self.head(of: path, client)
+                do throws(ZooKeeperError) {
+                    return try await QueueReader.head(of: path, client)
+                } catch {
+                    guard error.code == .notAuthorized else { throw error }
+                    return nil
+                }
             }
             for case (let path, let first?) in zip(level, heads) {
                 // All znodes of a multi-lock have one token. A larger one shows that the contender has left.
@@ -24,17 +29,6 @@ extension QueueEntry {
             }
         }
         return nil
-    }
-
-    /// Returns the first contender of a queue, or `nil` if it has none or cannot be listed.
-    private static func head(of path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> QueueEntry? {
-        do throws(ZooKeeperError) {
-            let contenders = QueueNames(try await client.children(path)).contenders
-            return try await QueueReader.firstRemaining(of: contenders, at: path, client)?.entry
-        } catch {
-            guard error.isMissingOrDenied else { throw error }
-            return nil
-        }
     }
 }
 

@@ -65,6 +65,12 @@ struct QueueReader: Sendable {
         }
     }
 
+    /// Lists a queue, and returns its first contender, if any.
+    static func head(of path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> QueueEntry? {
+        let names = QueueNames(try await client.childrenIfExists(path) ?? [])
+        return try await firstRemaining(of: names.contenders, at: path, client)?.entry
+    }
+
     /// Returns the first of the listed contenders that has not left since, and its position in that listing.
     static func firstRemaining(
         of names: some Sequence<ContenderName>, at path: NodePath, _ client: ZooKeeperClient
@@ -81,13 +87,9 @@ struct QueueReader: Sendable {
     ) async throws(ZooKeeperError) -> QueueEntry? {
         let node = path.appending(unchecked: name.string)
         do throws(ZooKeeperError) {
-            let (data, stat) = try await client.get(node)
-            return QueueEntry(name, at: node, stat, data: data)
+            return try await client.getIfExists(node).map { QueueEntry(name, at: node, $0.stat, data: $0.data) }
         } catch {
-            guard error.code == .notAuthorized else {
-                if error.code == .noNode { return nil }
-                throw error
-            }
+            guard error.code == .notAuthorized else { throw error }
             return try await unreadable(name, at: node, client)
         }
     }

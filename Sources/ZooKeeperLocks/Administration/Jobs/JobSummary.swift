@@ -8,11 +8,6 @@ package struct JobSummary: Sendable {
     package let pause: JobStatus.Pause?
 }
 
-extension QueueSnapshot {
-    /// The names of all child znodes of a scheduled job.
-    package static var jobNodeNames: [String] { JobStore.nodeNames }
-}
-
 extension ZooKeeperClient {
     /// Returns the jobs at `paths`, in the same order. A path is omitted if it has no job, or if the job's znodes are
     /// unreadable or contain other data.

@@ -22,7 +22,7 @@ package enum ChildName: Sendable {
     static let jobRecord: String = "schedule"
     static let jobHistory: String = "schedule-history"
     package static let jobControl: String = "schedule-control"
-    static let jobNodes: [String] = [jobRecord, jobHistory, jobControl]
+    package static let jobNodes: [String] = [jobRecord, jobHistory, jobControl]
 
     /// A UUID follows this prefix.
     static let pinPrefix: String = "_p_"

@@ -63,10 +63,8 @@ extension DistributedLock {
     /// Returns the contender at the head of the queue, without reading the other contenders' records.
     private func head() async throws(LockError) -> QueueEntry? {
         do throws(ZooKeeperError) {
-            let names = QueueNames(try await client.children(path))
-            return try await QueueReader.firstRemaining(of: names.contenders, at: path, client)?.entry
+            return try await QueueReader.head(of: path, client)
         } catch {
-            if error.code == .noNode { return nil }
             throw LockError(error, path)
         }
     }

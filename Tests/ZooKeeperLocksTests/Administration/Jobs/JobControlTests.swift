@@ -275,7 +275,7 @@ import ZooKeeperTestKit
             try await client.jobControl(job.path).pause(reason: "")
             try await client.jobControl(job.path).resume()
             try await job.run(until: january(5, 3))
-            for name in JobStore.nodeNames { #expect(try await client.acl(of: job.path.appending(name)).acl == acl) }
+            for name in ChildName.jobNodes { #expect(try await client.acl(of: job.path.appending(name)).acl == acl) }
             await expect(.dataTooLarge) {
                 try await client.jobControl(job.path).pause(reason: String(repeating: "x", count: 1025))
             }

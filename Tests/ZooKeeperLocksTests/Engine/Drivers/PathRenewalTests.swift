@@ -92,8 +92,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: ages) func jobContinuesWithItsRecordsAfterARenewal(age: Int32) async throws {
-        #expect(JobStore.nodeNames == ["schedule", "schedule-history", "schedule-control"])
-        #expect(ChildName.jobNodes == JobStore.nodeNames)
+        #expect(ChildName.jobNodes == ["schedule", "schedule-history", "schedule-control"])
         try await withPath(aged: 0) { client, _ in
             let runs = Counter()
             // With a clock of its own, the job accepts the servers' date of 1970.

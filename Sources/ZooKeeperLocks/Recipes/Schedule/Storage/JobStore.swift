@@ -2,14 +2,12 @@ import ZooKeeper
 
 /// Reads and creates the znodes of a scheduled job.
 struct JobStore: Sendable {
-    static let nodeNames = [JobRecord.nodeName, JobHistory.nodeName, JobControlRecord.nodeName]
-
     /// The path of the lock that the job's runners hold.
     let path: NodePath
     let client: ZooKeeperClient
 
     init(_ path: NodePath, client: ZooKeeperClient) throws(ZooKeeperError) {
-        for name in Self.nodeNames { _ = try path.appending(name) }
+        for name in ChildName.jobNodes { _ = try path.appending(name) }
         self.path = path
         self.client = client
     }
