@@ -55,18 +55,20 @@ extension ZooKeeperClient {
     /// Returns a sequence of a znode's data and `Stat`, starting with the current values and followed by the values
     /// after each change. An element is `nil` if the znode does not exist.
     public func changes(of path: NodePath) -> ChangeSequence<(data: [UInt8], stat: Stat)?> {
-        ChangeSequence { () async throws(ZooKeeperError) in
-            while true {
-                do throws(ZooKeeperError) {
-                    let (data, stat, watch) = try await self.getAndWatch(path)
-                    return ((data, stat), watch)
-                } catch {
-                    guard error.code == .noNode else { throw error }
-                }
-                // The znode may have been created in the meantime.
-                let (stat, watch) = try await self.existsAndWatch(path)
-                if stat == nil { return (nil, watch) }
+        ChangeSequence { () async throws(ZooKeeperError) in try await self.getIfExistsAndWatch(path) }
+    }
+
+    /// Reads a znode, and watches it even if it does not exist.
+    package func getIfExistsAndWatch(
+        _ path: NodePath
+    ) async throws(ZooKeeperError) -> (contents: (data: [UInt8], stat: Stat)?, watch: Watch) {
+        while true {
+            if let (data, stat, watch) = try await nilIfMissing(await getAndWatch(path)) {
+                return ((data, stat), watch)
             }
+            // The znode may have been created in the meantime.
+            let (stat, watch) = try await existsAndWatch(path)
+            if stat == nil { return (nil, watch) }
         }
     }
 

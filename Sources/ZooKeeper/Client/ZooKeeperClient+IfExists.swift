@@ -1,3 +1,15 @@
+/// Returns the result of a request, or `nil` if it fails with `noNode`.
+package func nilIfMissing<Value>(
+    _ request: @autoclosure () async throws(ZooKeeperError) -> Value
+) async throws(ZooKeeperError) -> Value? {
+    do throws(ZooKeeperError) {
+        return try await request()
+    } catch {
+        guard error.code == .noNode else { throw error }
+        return nil
+    }
+}
+
 /// Methods for znodes that may or may not exist. They return normally in the cases where ``get(_:)``, ``children(_:)``,
 /// ``delete(_:version:)`` and ``create(_:data:mode:acl:)`` throw `noNode` or `nodeExists`.
 extension ZooKeeperClient {
@@ -10,12 +22,7 @@ extension ZooKeeperClient {
     /// - Throws: ``ZooKeeperError`` with the code `notAuthorized`, or one of the errors common to all requests (see
     ///   ``ZooKeeperClient``).
     public func getIfExists(_ path: NodePath) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat)? {
-        do throws(ZooKeeperError) {
-            return try await get(path)
-        } catch {
-            guard error.code == .noNode else { throw error }
-            return nil
-        }
+        try await nilIfMissing(await get(path))
     }
 
     /// Returns the names of a znode's children, in no particular order, or `nil` if the znode does not exist.
@@ -23,12 +30,7 @@ extension ZooKeeperClient {
     /// - Throws: ``ZooKeeperError`` with the code `notAuthorized`, or one of the errors common to all requests (see
     ///   ``ZooKeeperClient``).
     public func childrenIfExists(_ path: NodePath) async throws(ZooKeeperError) -> [String]? {
-        do throws(ZooKeeperError) {
-            return try await children(path)
-        } catch {
-            guard error.code == .noNode else { throw error }
-            return nil
-        }
+        try await nilIfMissing(await children(path))
     }
 
     /// Deletes a znode if it exists. Like ``delete(_:version:)``, it fails if the znode has children.

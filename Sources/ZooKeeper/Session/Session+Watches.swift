@@ -125,7 +125,7 @@ extension Session {
     /// Handles a watch event from the transport.
     package func fired(_ id: WatchID, _ kind: WatchEvent.Kind) {
         let subscribers = core.withLock { core in
-            // An event carries no zxid, so a reconnect before the next response needs a catch-up write.
+            // After a reconnect, the next server may lack this change, so a quorum write would have to precede any read.
             if core.freshness == .current { core.freshness = .unconfirmed }
             return core.watches.fired(id)
         }

@@ -77,46 +77,21 @@ public final class TestEnsemble: Sendable {
         isolation: isolated (any Actor)? = #isolation,
         _ body: (TestEnsemble) async throws -> sending R
     ) async throws -> sending R {
-        let environment = EnvironmentVariables.current()
-        return try await with(
-            size,
-            configuration: configuration,
-            environment: environment,
-            isolation: isolation,
-            body
-        )
+        try await with(size, configuration: configuration, environment: nil, isolation: isolation, body)
     }
 
     /// Runs `body` with an ensemble whose members connect to each other at the addresses that `route` returns, such as
     /// those of proxies. `route` is called before any member starts, and is called again with new addresses if a port
-    /// turns out to be taken.
+    /// turns out to be taken. An `environment` replaces that of this process.
     package static func with<R>(
-        _ size: Int,
-        configuration: Configuration,
-        route: @escaping QuorumPorts.Route,
-        isolation: isolated (any Actor)? = #isolation,
-        _ body: (TestEnsemble) async throws -> sending R
-    ) async throws -> sending R {
-        let environment = EnvironmentVariables.current()
-        return try await with(
-            size,
-            configuration: configuration,
-            environment: environment,
-            route: route,
-            isolation: isolation,
-            body
-        )
-    }
-
-    /// Runs `body` with an ensemble that uses a custom environment and custom routes. Used by the test kit's own tests.
-    static func with<R>(
         _ size: Int = 3,
         configuration: Configuration = .init(),
-        environment: [String: String],
+        environment: [String: String]?,
         route: @escaping QuorumPorts.Route = { _, _, direct in direct },
         isolation: isolated (any Actor)? = #isolation,
         _ body: (TestEnsemble) async throws -> sending R
     ) async throws -> sending R {
+        let environment = environment ?? EnvironmentVariables.current()
         let ensemble = try await started {
             try await TestEnsemble(size, configuration, environment: environment, route: route)
         }

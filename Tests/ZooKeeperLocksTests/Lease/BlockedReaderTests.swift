@@ -76,7 +76,7 @@ import _ZooKeeperMutex
         ]
         guard let recipe = recipes[kind] else {
             return try await client.batchClaim("/rows").withBatch(of: ["a"], upTo: 1) {
-                await work($0, nodes: [$0.claimed[0].paths.marker])
+                await work($0, nodes: [$0.claimed[0].paths.receipt])
             }
         }
         try await recipe.run(on: client) { await work($0.holder, nodes: [$0.node]) }

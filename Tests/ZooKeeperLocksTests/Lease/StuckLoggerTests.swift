@@ -69,7 +69,7 @@ import _ZooKeeperMutex
             try? await recipe.run(on: client) { try await work(on: $0.holder, node: $0.node, until: reason) }
         } else {
             try? await client.batchClaim("/rows").withBatch(of: ["a"], upTo: 1) {
-                try await work(on: $0, node: $0.claimed[0].paths.marker, until: reason)
+                try await work(on: $0, node: $0.claimed[0].paths.receipt, until: reason)
             }
         }
         #expect(handler.isCancelled.current != nil)

@@ -114,7 +114,7 @@ import _ZooKeeperMutex
         let configuration = MemoryEnsemble.testConfiguration.with(sessionTimeout: .seconds(24))
         try await ensemble.with(configuration.logging(to: lines)) { client in
             let batch = try await client.batchClaim("/rows").claim(["a", "b", "c"], upTo: 3)
-            try await client.delete(batch.claimed[0].paths.marker)
+            try await client.delete(batch.claimed[0].paths.receipt)
             #expect(try await lines.line(containing: "node_deleted").contains(#"item": a"#))
             try await ensemble.expireSession(of: client)
             let line = try await lines.line(containing: "session_expired")

@@ -1,6 +1,7 @@
 import _ZooKeeperMutex
 
-/// Replaces the data or the ACL of znodes, and adopts those that a lock has created; see ``MarkedZnode``.
+/// Replaces the data or the ACL of znodes, and adopts those that a lock has created. Their data is a *mark*; see ``MarkedZnode``.
+/// To *keep* such a container is to give it a ``KeeperChild``, so that the servers do not delete it with the new data.
 extension ZooKeeperClient {
     /// Sends a `set`, a `setACL` or a transaction, and then keeps each marked znode that it has written to.
     ///
@@ -32,6 +33,7 @@ extension ZooKeeperClient {
         }
     }
 
+    /// Sends the write directly behind a read of each znode, which shows whether it had a mark, and keeps those that did.
     private func send(
         _ request: Request, reading overwrites: [Overwrite], acl: [ACL],
         recover: (ZooKeeperError) async throws(ZooKeeperError) -> Reply?
@@ -61,13 +63,14 @@ extension ZooKeeperClient {
             try outcome.get()
             return reply
         } catch {
-            // The other operations of a transaction stay in effect.
+            // The transaction has committed, and a definite error would say that none of its operations took effect.
             guard case .commit = request else { throw error }
             throw error.withUnknownOutcome
         }
     }
 
-    /// Keeps the marked znodes in a task that outlasts the call, and reports the first failure.
+    /// Keeps the marked znodes in a task that outlasts the call, and reports the first failure. If `reply` is `nil`,
+    /// the outcome of the write is unknown, and later writes to these znodes wait for the task.
     private func startKeeping(
         _ overwrites: [Overwrite], after reads: ReadsAhead, reply: Reply?, acl: [ACL]
     ) -> Promise<Result<Void, ZooKeeperError>> {

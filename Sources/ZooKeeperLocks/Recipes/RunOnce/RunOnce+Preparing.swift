@@ -8,8 +8,8 @@ extension RunOnce {
         case mayCompute(replacing: RunOnceSnapshot)
     }
 
-    /// Looks for a result that a previous holder has stored. If there is none, ensures that the servers have room for
-    /// a record, by storing the fingerprint or by trying the marker.
+    /// Looks for a result that a previous holder has stored. If there is none, checks that the quota and the ACL will let
+    /// the body's end be recorded: by a write of the fingerprint, or by a dry run of the marker, a record without a value.
     func prepare(_ call: Call, _ plan: CallPlan, _ lease: Lease) async throws -> Preparation {
         if let bytes = call.localResult { return .hasResult(bytes) }
         // A call that does not wait for other processes still needs some time for the responses of the servers.
@@ -20,8 +20,8 @@ extension RunOnce {
             return try await plan.retry(with: client, on: path, holding: lease, request)
         }
 
-        let wasMissing = call.evaluator.baseline == RunOnceSnapshot.missing.zxid
-        if wasMissing, fingerprint == nil {
+        let wasMissingAtFirstRead = call.evaluator.baseline == RunOnceSnapshot.missing.zxid
+        if wasMissingAtFirstRead, fingerprint == nil {
             let isMissing = try await step { () async throws(ZooKeeperError) in try await isMissingWithRoom(lease) }
             if isMissing { return .mayCompute(replacing: .missing) }
         }

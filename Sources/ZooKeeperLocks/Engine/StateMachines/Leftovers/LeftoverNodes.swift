@@ -167,9 +167,10 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     }
 
     /// Handles the result of a delete. An *orphan* is a znode that the client was not permitted to delete before. It
-    /// has been reported already, and the timer retries it.
+    /// has been reported already, and the timer retries it. Any other permanent failure is reported, but not retried.
     private mutating func deleted(_ removal: Removal, _ result: Result<Void, RequestFailure>) {
         var removal = removal
+        // A contender's znode and its witness are deleted together. If one is missing, delete the other by itself.
         if case .failure(let failure) = result, let remainder = removal.scope.remainder(after: failure) {
             removal.scope = remainder
             return delete(removal)

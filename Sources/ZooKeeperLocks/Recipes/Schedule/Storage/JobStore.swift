@@ -29,16 +29,8 @@ struct JobStore: Sendable {
     /// Reads the control znode, and watches it even if it does not exist.
     func watchControl() async throws(ZooKeeperError) -> (control: Stored<JobControlRecord>, watch: Watch) {
         let node = node(of: JobControlRecord.self)
-        while true {
-            do throws(ZooKeeperError) {
-                let (data, stat, watch) = try await client.getAndWatch(node)
-                return (try Stored((data, stat), at: node), watch)
-            } catch {
-                guard error.code == .noNode else { throw error }
-            }
-            let (stat, watch) = try await client.existsAndWatch(node)
-            if stat == nil { return (Stored(), watch) }
-        }
+        let (contents, watch) = try await client.getIfExistsAndWatch(node)
+        return (try Stored(contents, at: node), watch)
     }
 
     /// Writes the control znode, and returns `false` if another client has changed it since `old` was read.
