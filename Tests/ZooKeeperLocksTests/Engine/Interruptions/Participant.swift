@@ -1,6 +1,7 @@
 import TestSupport
 import ZooKeeper
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeperLocks
 
@@ -13,6 +14,8 @@ struct Participant: Sendable {
     let timeout: Duration?
     let ledger: HolderLedger
     let isQuiet: Promise<Void>
+    /// The instances of a job on one client must share one value.
+    let jobs: JobTable
 
     /// A body that holds `resources` until the test ends it.
     func hold(_ lease: Lease, _ resources: Set<String> = ["r"], as access: HolderLedger.Access = .exclusive)
@@ -45,7 +48,7 @@ struct Participant: Sendable {
     func job() throws -> ScheduledJob {
         let options = ScheduledJob.Options(
             retryDelay: .zero, makesUpMissedPeriod: true, clock: ManualJobClock(now: january(5, 3)))
-        return try client.schedule("/r", on: JobFixture.nightly, options: options)
+        return jobs.sharedValue(of: try client.schedule("/r", on: JobFixture.nightly, options: options))
     }
 
     /// Runs an instance of the job until nothing is left to do.
@@ -61,6 +64,19 @@ struct Participant: Sendable {
             }
             try await group.next()
             group.cancelAll()
+        }
+    }
+}
+
+/// The job of each client in a ``ParticipantGroup``.
+final class JobTable: Sendable {
+    private let jobs = Locked([ScheduledJob]())
+
+    func sharedValue(of job: ScheduledJob) -> ScheduledJob {
+        jobs.withLock { jobs in
+            if let first = jobs.first(where: { $0.lock.client === job.lock.client }) { return first }
+            jobs.append(job)
+            return job
         }
     }
 }

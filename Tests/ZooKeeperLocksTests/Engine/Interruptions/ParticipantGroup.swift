@@ -8,12 +8,13 @@ final class ParticipantGroup: Sendable {
 
     let ensemble = InterceptedEnsemble()
     let ledger = HolderLedger()
+    private let jobs = JobTable()
     private let executor = CountingExecutor()
     /// Resolves when nothing is left to do, which ends the participants that run until they are stopped.
     private let isQuiet = Promise<Void>()
 
     func participant(_ role: Participant.Role, _ client: ZooKeeperClient, timeout: Duration? = nil) -> Participant {
-        Participant(role: role, client: client, timeout: timeout, ledger: ledger, isQuiet: isQuiet)
+        Participant(role: role, client: client, timeout: timeout, ledger: ledger, isQuiet: isQuiet, jobs: jobs)
     }
 
     /// Starts a participant, and lets it proceed as far as it can.
