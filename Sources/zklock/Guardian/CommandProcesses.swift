@@ -10,6 +10,8 @@ struct CommandProcesses {
     private var known: Set<ProcessTree.Identity> = []
     /// The processes that have received a request to stop. A second signal could end the cleanup that the first has started.
     private var asked: Set<ProcessTree.Identity> = []
+    /// The processes that ``passRequestOn(by:)`` asks next, or `nil` for all.
+    private var nextToAsk: Set<ProcessTree.Identity>?
 
     init(group: pid_t? = nil) { self.group = group }
 
@@ -22,22 +24,36 @@ struct CommandProcesses {
         return found
     }
 
-    /// Records that `signal` asks these processes to stop. A shell's background processes ignore SIGINT and SIGQUIT.
-    mutating func recordRequest(by signal: Int32, to entries: [ProcessTree.Entry]) {
-        asked.formUnion(entries.filter { !$0.ignores(signal) }.map(\.identity))
+    /// Records that `signal` is about to ask the processes of one group, or all of them, to stop. The request also
+    /// concerns the others, but no process that a cleanup starts later.
+    mutating func recordRequest(by signal: Int32, toGroup group: pid_t?) {
+        let entries = search()
+        // A shell's background processes ignore SIGINT and SIGQUIT.
+        let recipients = entries.filter { (group == nil || $0.group == group) && !$0.ignores(signal) }
+        asked.formUnion(recipients.map(\.identity))
+        nextToAsk = Set(entries.map(\.identity))
     }
 
-    /// Asks each orphan to stop, once, together with its descendants in the same process group. Any other process is the
-    /// concern of its parent, as it is while the command runs.
-    mutating func askOrphansToStop(by signal: Int32) {
+    /// Asks the processes that have missed the request to stop, once each. A process that a cleanup has started is asked
+    /// only if the previous call has already found that it, or an ancestor, was left behind by its parent.
+    mutating func passRequestOn(by signal: Int32) {
         let entries = search()
         let visible = Set(entries.map(\.pid))
-        var askedGroups: [pid_t: pid_t] = [:]
-        for entry in entries where !visible.contains(entry.parent) || askedGroups[entry.parent] == entry.group {
-            guard asked.insert(entry.identity).inserted else { continue }
-            askedGroups[entry.pid] = entry.group
-            kill(entry.pid, entry.ignores(signal) ? SIGTERM : signal)
+        var guardedElsewhere: Set<pid_t> = []
+        var leftBehind: [pid_t: ProcessTree.Identity] = [:]
+        for entry in entries {
+            // A nested zklock passes the request on to its own command.
+            if entry.name == Guardian.name || guardedElsewhere.contains(entry.parent) {
+                guardedElsewhere.insert(entry.pid)
+            } else if nextToAsk?.contains(entry.identity) != false, asked.insert(entry.identity).inserted {
+                kill(entry.pid, entry.ignores(signal) ? SIGTERM : signal)
+            } else if !asked.contains(entry.identity),
+                !visible.contains(entry.parent) || leftBehind[entry.parent] != nil
+            {
+                leftBehind[entry.pid] = entry.identity
+            }
         }
+        nextToAsk = Set(leftBehind.values)
         // `hidepid` hides some processes, but not that they are the guardian's children.
         for child in ProcessTree.ownChildren ?? [] where !visible.contains(child) {
             if asked.insert(.init(pid: child)).inserted { kill(child, signal) }

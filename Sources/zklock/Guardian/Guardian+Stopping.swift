@@ -10,8 +10,9 @@ struct StopPlan: Hashable, Sendable {
     private(set) var killDue: Int64?
     /// When to stop retrying processes that cannot be killed. This is `nil` until the first kill.
     var killEnd: Int64?
-    /// When to name the processes that outlive a command which was asked to stop. This is `nil` until they are asked too.
-    var reminderDue: Int64?
+    /// How often a request to stop has been passed on to the processes that outlive the command, and when that is next due.
+    var passCount: Int = 0
+    var passDue: Int64 = .max
 
     init() {}
 
@@ -28,7 +29,7 @@ struct StopPlan: Hashable, Sendable {
 
     /// When the guardian next has to act, unless an event arrives first.
     var nextDue: Int64? {
-        guard let killDue else { return deadline == .max ? nil : stopDue }
+        guard let killDue else { return deadline == .max && passCount == 0 ? nil : min(stopDue, passDue) }
         // Repeat the kill every 10 ms to catch processes that were forked during the previous round.
         return killEnd == nil ? killDue : BootTime.now + 10_000_000
     }
@@ -75,17 +76,17 @@ extension Guardian {
         stop.begin(at: BootTime.now)
     }
 
-    /// Passes a request to stop on to the processes that outlive the command, and sets no kill deadline.
+    /// Passes a request to stop on to the processes that outlive the command: immediately, and then after each `killAfter`.
+    /// It sets no kill deadline.
     mutating func askRemainingProcessesToStop() {
-        processes.askOrphansToStop(by: stopSignal)
-        if stop.reminderDue == nil, let child {
-            // A suspended process cannot handle the signal until it is resumed.
-            Descendants.send(SIGCONT, to: processes.search(), includingGroup: child)
-            stop.reminderDue = BootTime.now + stop.killAfter
-        }
-        guard let due = stop.reminderDue, due <= BootTime.now else { return }
-        stop.reminderDue = .max
-        notify(.slowToStop(processes.search().prefix(10).map(\.pid)))
+        guard let child, stop.passCount == 0 || stop.passDue <= BootTime.now else { return }
+        let shortestInterval: Int64 = 100_000_000
+        stop.passCount += 1
+        stop.passDue = BootTime.now + max(stop.killAfter, shortestInterval)
+        processes.passRequestOn(by: stopSignal)
+        // A suspended process cannot handle the signal until it is resumed.
+        if stop.passCount == 1 { Descendants.send(SIGCONT, to: processes.search(), includingGroup: child) }
+        if stop.passCount == 2 { notify(.slowToStop(processes.search().prefix(10).map(\.pid))) }
     }
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.

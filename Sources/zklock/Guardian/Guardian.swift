@@ -20,7 +20,7 @@ import _ZooKeeperProcessControl
 /// behalf (`at`, `systemd-run`, `docker`), which are not descendants.
 struct Guardian {
     /// A distinct process name, so that killing all processes named zklock does not kill the guardians.
-    private static let name = "zk-guardian"
+    static let name: String = "zk-guardian"
     /// How often to check whether strays have exited, in milliseconds. No signal reports that.
     private static let strayPollInterval: Int64 = 50
 
@@ -172,11 +172,8 @@ struct Guardian {
             pendingSignals.append(number)
         } else if let child, !hasCommandExited {
             work.received(number)
-            if work.stopSignals.contains(number) {
-                // The search also remembers the command's processes before its exit can make strays of them.
-                let group = processes.search().filter { $0.group == child }
-                processes.recordRequest(by: number, to: group)
-            }
+            // This also remembers the command's processes before its exit can make strays of them.
+            if work.stopSignals.contains(number) { processes.recordRequest(by: number, toGroup: child) }
             kill(-child, number)
         } else if let child, isWaitingForDescendants, number != SIGTSTP {
             forwardToDescendants(number, includingGroup: child)
@@ -193,9 +190,8 @@ struct Guardian {
     }
 
     private mutating func forwardToDescendants(_ number: Int32, includingGroup group: pid_t) {
-        let remaining = processes.search()
-        if work.stopSignals.contains(number) { processes.recordRequest(by: number, to: remaining) }
-        let wasSent = Descendants.send(number, to: remaining, includingGroup: group)
+        if work.stopSignals.contains(number) { processes.recordRequest(by: number, toGroup: nil) }
+        let wasSent = Descendants.send(number, to: processes.search(), includingGroup: group)
         if wasSent { work.received(number) }
         // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants to stop
         // them too.
@@ -275,7 +271,7 @@ struct Guardian {
             let pid = waitpid(-1, &status, WNOHANG | WUNTRACED)
             guard pid > 0 else { return }
             if let signal = WaitStatus(status).suspendedBy {
-                if pid == child { suspended(by: signal) } else if stop.reminderDue != nil { resumeStoppingGroup() }
+                if pid == child { suspended(by: signal) } else { resumeIfStopping(pid, suspendedBy: signal) }
                 continue
             }
             switch pid {
@@ -306,11 +302,12 @@ struct Guardian {
         notify(.suspended(signal))
     }
 
-    /// A process that is stopping may need the terminal to restore its settings, and Ctrl-Z must not leave it suspended.
-    private func resumeStoppingGroup() {
-        guard let child, let terminal else { return }
+    /// A process that is stopping may need the terminal to restore its settings. If it cannot get that, it would keep the
+    /// lock indefinitely, so the processes are stopped as after a crash.
+    private mutating func resumeIfStopping(_ pid: pid_t, suspendedBy signal: Int32) {
+        guard let child, let terminal, stop.passCount > 0, !stop.hasBegun, signal != SIGSTOP else { return }
         if terminal.isJobInForeground { terminal.give(to: child) }
-        if terminal.group == child { kill(-child, SIGCONT) }
+        if terminal.group == getpgid(pid) { kill(-child, SIGCONT) } else { stopAll() }
     }
 
     /// Handles any processes that remain after the command has exited.
@@ -336,7 +333,7 @@ struct Guardian {
     }
 
     private mutating func beginWaitingForDescendants() {
-        // This method runs again each time one of the remaining processes exits.
+        // This method runs again whenever the guardian wakes up.
         guard !isWaitingForDescendants else { return }
         isWaitingForDescendants = true
         // From now on, keyboard signals should go to zklock.

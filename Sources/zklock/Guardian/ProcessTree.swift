@@ -10,6 +10,7 @@ struct ProcessTree {
 
     struct Entry: Hashable {
         var pid: pid_t
+        var name: Substring
         var parent: pid_t
         var group: pid_t
         /// Whether all threads of the process have exited, but it has not been reaped yet.
@@ -24,13 +25,14 @@ struct ProcessTree {
         /// parentheses.
         init?(stat line: String) {
             guard let open = line.firstIndex(of: "("), let end = line.lastIndex(of: ")"),
-                let pid = pid_t(line[..<open].trimmingSuffix(" "))
+                let pid = pid_t(line[..<open].dropLast())
             else { return nil }
             // The state, the parent and the group follow the name, and the number of threads is the 18th field after
             // it. The start time is the 20th, and the ignored signals are the 31st.
             let fields = line[line.index(after: end)...].split(separator: " ", maxSplits: 31)
             guard fields.count >= 3, let parent = pid_t(fields[1]), let group = pid_t(fields[2]) else { return nil }
             self.pid = pid
+            name = line[open..<end].dropFirst()
             self.parent = parent
             self.group = group
             // The state is that of the main thread, which can call `pthread_exit` and leave the others running.
@@ -104,13 +106,5 @@ struct ProcessTree {
             }
         }
         return found
-    }
-}
-
-extension Substring {
-    fileprivate func trimmingSuffix(_ character: Character) -> Substring {
-        var text = self
-        while text.last == character { text.removeLast() }
-        return text
     }
 }

@@ -73,10 +73,12 @@ import ZooKeeperLocks
         }
     }
 
-    /// A shell's background processes ignore SIGINT and SIGQUIT, and the last helper starts only during a cleanup.
+    /// A shell's background processes ignore SIGINT and SIGQUIT. The third helper starts only during a cleanup, and the last
+    /// one has a process group of its own, under a shell that waits for it.
     @Test(arguments: [
         ("INT", "sleep 600 & echo ready; exec sleep 600"), ("QUIT", "sleep 600 & echo ready; exec sleep 600"),
         ("TERM", "(trap 'sleep 0.3; sleep 600 & exit' TERM; sleep 600 & echo ready; wait) & wait"),
+        ("TERM", "(trap exit TERM; setsid sh -c 'echo ready; exec sleep 600'); true"),
     ])
     func helperThatMissesTheStopSignalGetsAnother(signal: String, script: String) async throws {
         try await withZklock { zklock, _ in
@@ -85,6 +87,29 @@ import ZooKeeperLocks
             ]
             let ended = try await zklock.run(run) { _ in try await zklock.check("revoke /x") }
             #expect(ended.status > 128, "\(ended)")
+        }
+    }
+
+    @Test func helperThatACleanupLeavesBehindCanFinish() async throws {
+        let script = "(trap '(sleep 0.5; echo saved) & exit' TERM; sleep 600 & echo ready; wait) & wait"
+        try await withZklock { zklock, _ in
+            let run = ["run", "--session-timeout", "40s", "--kill-after", "8s", "/x", "--", "sh", "-c", script]
+            let ended = try await zklock.run(run) { _ in try await zklock.check("revoke /x") }
+            #expect(ended.output.contains("saved"), "\(ended)")
+        }
+    }
+
+    @Test func workerThatCannotGetTheTerminalIsKilled() async throws {
+        try await withZklock { zklock, _ in
+            try await PseudoTerminal.with(zklock) { terminal in
+                let worker = #"trap "sleep 0.3; stty echo </dev/tty; exit" TERM; sleep 600 & echo be""gun; wait"#
+                let run = #""$ZKLOCK" run --max-hold 30s /x -- sh -c 'sh -c "$0"; true' '\#(worker)'"#
+                terminal.enter(#"(\#(run); echo $?, fin""ished) &"#)
+                try await terminal.waitForOutput("begun")
+                try await zklock.check("revoke /x")
+                try await terminal.waitForOutput(", finished")
+                #expect(terminal.text.contains("143, fin"), "\(terminal.text)")
+            }
         }
     }
 
