@@ -28,13 +28,10 @@ extension ZooKeeperClient {
     /// Removes a handler that is waiting for a session. Has no effect if the handler has already been called.
     package func stopWaitingForSession(_ wait: SessionWait) { keeper.stopWaiting(wait.id) }
 
-    /// Returns the data of a znode, or `nil` if it cannot be read within `limit`.
-    package func data(of path: NodePath, within limit: Duration) async -> [UInt8]? {
-        guard let session = keeper.currentSession, session.connectionStatus == .connected,
-            case .success(.data(let data, _)) = await session.perform(
-                .get(path, watch: nil), deadline: .firm(after: limit))
-        else { return nil }
-        return data
+    /// Returns the reply to a read, or `nil` if there is no connection, or if the read fails or takes longer than `limit`.
+    package func reply(to read: Request, within limit: Duration) async -> Reply? {
+        guard let session = keeper.currentSession, session.connectionStatus == .connected else { return nil }
+        return try? await session.perform(read, deadline: .firm(after: limit)).get()
     }
 
     /// Expires the current session on the servers, for use in tests. Returns after the client has reconnected, detected

@@ -73,8 +73,7 @@ final class EarlyFailover: Sendable {
 
     /// Opens a temporary session or joins that of another client, and reports its connection to the policy. This call can block.
     ///
-    /// It also tries the session's own
-    /// address, after the others. That may be a load balancer, or only the one connection may have stalled.
+    /// It tries the session's own address last. That may be a load balancer, or only one connection may have stalled.
     ///
     /// - Parameters:
     ///   - number: Identifies this temporary session, so that its results are ignored once the policy has closed it.

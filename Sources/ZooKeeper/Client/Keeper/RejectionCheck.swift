@@ -25,7 +25,7 @@ final class RejectionCheck: Sendable {
     /// takes two thirds of the session timeout, and to try the next one.
     private static func checkDelay(_ session: Session) -> Duration { session.timeout * 3 / 4 }
 
-    /// Schedules a temporary session, which is opened only if the session is still disconnected after the delay.
+    /// Schedules a check, which opens a temporary session if the client is still disconnected after the delay.
     ///
     /// - Parameter epoch: The number of the connection that was lost.
     func schedule(for session: Session, epoch: UInt64) {

@@ -44,7 +44,7 @@ struct FailoverPolicy: Sendable {
     /// When the latest temporary session was opened, and for which silence.
     private var temporary: (start: Uptime, silence: Session.Silence)?
     private var earliestTemporary = Uptime.origin
-    /// The start of the latest slow temporary session. A temporary session is slow if the session's own server responds before the temporary session commits.
+    /// The start of the latest temporary session whose write had not committed when the client's own server responded.
     private var lastSlowTemporary: Uptime?
     private var lastMove: Uptime?
     private let jitter: Double

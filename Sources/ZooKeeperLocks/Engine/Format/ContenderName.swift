@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// The name of a contender's znode. It consists of an identifier for the attempt to enter the queue, a text for the
+/// The name of a contender's znode. It consists of an identifier for the attempt to enter the queue, the kind of
 /// claim, and the sequence number that the server appended.
 ///
 /// By default, this library writes `_c_<uuid>-lock-<number>` like Apache Curator, so that applications in other

@@ -18,7 +18,7 @@ final class RunningJobs: Sendable {
 
     static func of(_ client: ZooKeeperClient) -> RunningJobs { client.attachments.value(of: Self.self) { Self() } }
 
-    /// Adds an instance. Only the copies of one value, which share their lock's queue, count as the same job.
+    /// Adds an instance, unless its task is cancelled. Only the copies of one value, which share their lock's queue, count as the same job.
     func add(_ instance: Instance) throws(LockError) {
         let rival = instances.withLock { instances -> Instance? in
             // A cancelled call starts no run, and its replacement may already have begun.

@@ -45,4 +45,23 @@ import ZooKeeperTestKit
             #expect(recipe == .turn ? (3...4).contains(ahead) : ahead == 3)
         }
     }
+
+    /// A call that waits for a listing is always late, whereas a busy machine delays only some attempts.
+    @Test func timeoutOfATurnAwaitsNoListingDuringAnOutage() async throws {
+        try await waitUntil {
+            let ensemble = MemoryEnsemble()
+            return try await ensemble.with { client in
+                let holder = try await acquire(.lock, client, timeout: nil)
+                let other = Task { try await acquire(.turn, client, timeout: nil) }
+                defer { withExtendedLifetime(holder) { other.cancel() } }
+                try await waitUntil { try await client.queue(of: "/r/a").entries.count == 2 }
+                try await ensemble.disconnect(client)
+                let start = ContinuousClock.now
+                await #expect(throws: LockError.self) { try await acquire(.turn, client, timeout: .milliseconds(10)) }
+                let elapsed = ContinuousClock.now - start
+                try await ensemble.reconnect(client)
+                return elapsed < Timeout.readLimit
+            }
+        }
+    }
 }

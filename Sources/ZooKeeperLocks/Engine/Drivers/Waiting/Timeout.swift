@@ -106,11 +106,16 @@ struct Timeout {
         return hasWaitedInClient && !client.hasRecentOutage
     }
 
-    /// How long a read for the error's text may take. It is short, because the caller's timeout has already expired.
+    /// How long the reads for the error's text may take. It is short, because the caller's timeout has already expired.
     static let readLimit: Duration = .milliseconds(500)
 
-    static func readOwner(of node: NodePath, through client: ZooKeeperClient) async -> Owner? {
-        await client.data(of: node, within: readLimit).flatMap(Owner.init)
+    static func readOwner(of node: NodePath, through client: ZooKeeperClient, within limit: Duration = readLimit) async
+        -> Owner?
+    {
+        guard case .data(let data, _) = await client.reply(to: .get(node, watch: nil), within: limit) else {
+            return nil
+        }
+        return Owner(data)
     }
 
     private static let backlogDetail =

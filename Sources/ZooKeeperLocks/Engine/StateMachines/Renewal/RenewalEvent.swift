@@ -22,6 +22,6 @@ enum RenewalAction: Hashable, Sendable {
     /// Send `waitExpired` after the ``waitLimit``.
     case limitWait
 
-    /// How long a call that does not wait stays behind a renewal's renewer, whose client may have crashed.
+    /// How long a call that does not wait stays behind a renewer, whose client may have crashed.
     static let waitLimit: Duration = .milliseconds(320)
 }
