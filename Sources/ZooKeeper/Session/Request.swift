@@ -95,7 +95,6 @@ package struct RequestFailure: Error, Hashable, Sendable {
         self.detail = detail
     }
 
-    /// Returns the public error for this failure.
     package func error(operation: String, path: NodePath?) -> ZooKeeperError {
         var error = ZooKeeperError(
             code, operation: operation, path: path, detail: detail.isEmpty ? advice(operation, path) : detail,

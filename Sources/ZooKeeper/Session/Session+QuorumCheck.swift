@@ -26,7 +26,7 @@ extension Session {
         return await perform(.emptyWrite, deadline: .firm(at: deadline))
     }
 
-    /// Also returns if the session ends or the calling task is cancelled.
+    /// Waits for a connection later than number `epoch`, the deadline, the session's end or the task's cancellation.
     private func waitForConnection(after epoch: UInt64, until deadline: ContinuousClock.Instant) async {
         let finished = Promise<Void>()
         let (observer, status) = observe { event in

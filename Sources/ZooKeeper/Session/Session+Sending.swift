@@ -2,7 +2,6 @@ import _ZooKeeperMutex
 
 /// Passes requests to the transport: new ones, parked ones in their order, and the few that may pass those.
 extension Session {
-    /// How a request has come to be sent.
     enum SendOrigin {
         /// It has just been submitted, on the connection with this number.
         case submitted(epoch: UInt64)
@@ -17,7 +16,6 @@ extension Session {
         case parked(followers: [WatchTable.ResponseHandler])
     }
 
-    /// The result of one step of ``markConnected(id:timeout:server:)``.
     private enum ConnectingStep {
         case sessionHasEnded
         case send(Unsent)
@@ -58,7 +56,6 @@ extension Session {
         }
     }
 
-    /// Fails a request that the transport has not accepted.
     private func reject(_ id: RequestID, with error: TransportError) {
         complete(id, .failure(error), isEvent: false)
         // Only a response resumes sending, and another thread may have parked a request behind rejected ones.

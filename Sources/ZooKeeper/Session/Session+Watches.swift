@@ -31,7 +31,7 @@ extension Session {
         }
     }
 
-    /// Reserves an entry for an observer, whose watch is removed from the server once it has no subscribers.
+    /// Reserves a watch that may never fire, and is therefore removed from the server once it has no subscribers.
     package func reserveObserversWatch(
         on path: NodePath, by request: WatchKind, isOptional: Bool = false, handler: @escaping WatchHandler
     ) throws(RequestFailure) -> WatchID {

@@ -51,7 +51,6 @@ package final class Session: Sendable {
         var timeout: Duration
         var server: String?
         var observers = SlotArray<Observer>()
-        /// The number of observers that delay a shutdown.
         var shutdownDelayCount = 0
         var sweep: (id: TimerThread.ID, due: Uptime)?
         /// What the transport knows of ``RequestTable/mayFillWindow``.

@@ -212,7 +212,6 @@ struct WatchTable {
 
     // MARK: Removing watches from the server
 
-    /// Marks the watch as one of an observer.
     mutating func markObserved(_ id: WatchID) { entries.change(id.key) { $0.isObserved = true } }
 
     func isUnused(_ id: WatchID) -> Bool { entries[id.key]?.isUnused == true }
@@ -225,7 +224,7 @@ struct WatchTable {
         while let watch = unwanted.popFirst() {
             let ids = registrations(of: watch).map(\.id)
             guard ids.allSatisfy(isUnused) else { continue }
-            // Keep new subscribers from relying on this watch.
+            // Date the watch to an earlier connection, so that a new subscriber sets it again instead of relying on it.
             for id in ids { entries.change(id.key) { [connection] in $0.connection = connection &- 1 } }
             return watch
         }
@@ -293,6 +292,7 @@ struct WatchTable {
         return entries.removeAll().flatMap { $0.subscribers.compactMap(\.handler) }
     }
 
+    /// Changes an entry, and updates `unusedBytes` and `unwanted` if the watch has become used or unused.
     private mutating func change(_ key: UInt64, _ body: (inout Entry) -> Void) {
         var changed: (target: Target, isUnused: Bool, isObserved: Bool)?
         entries.change(key) { entry in

@@ -92,7 +92,6 @@ final class ProxyCore {
         relay.start()
     }
 
-    /// Connects to the target on behalf of `relay`.
     func connect(for relay: Relay) -> EventLoopFuture<any Channel> {
         guard let target = target() else {
             return eventLoop.makeFailedFuture(IOError(errnoCode: ECONNREFUSED, reason: "the proxy has no target yet"))

@@ -13,7 +13,7 @@ extension Session {
 
     /// Checks that the ACL of a new path would give this session the `create` permission.
     ///
-    /// - Parameter handler: Receives the reason not to create the path. If that is the ACL, it has `wasNeverSent` set.
+    /// - Parameter handler: Receives `nil` for a usable ACL, or else a failure, with `wasNeverSent` if the ACL is why.
     package func checkUsable(
         _ acl: [ACL], at path: NodePath, deadline: RequestDeadline,
         handler: @escaping @Sendable (RequestFailure?) -> Void

@@ -57,7 +57,6 @@ extension Duration {
     static let longestArgument = Duration.seconds(100 * 365 * 86_400)
 }
 
-/// The error thrown when a string is not a valid duration.
 package struct InvalidDuration: Error, Hashable, Sendable, CustomStringConvertible {
     /// A description of the mistake, followed by a hint about the expected format.
     package let description: String

@@ -2,7 +2,6 @@ import ZooKeeper
 
 /// Reads the queues that ``WaitForGraph`` needs, and confirms its result with a second read.
 struct DeadlockSearch {
-    /// The maximum number of paths to list concurrently.
     private static let maximumConcurrentListings = 64
     /// The maximum number of znodes that the check of a single wait reads before the confirmation.
     private static let maximumZnodesForOneWait = 1000

@@ -14,14 +14,14 @@ import ZooKeeper
 ///   parent's `mtime`) or since its own creation, whichever is later.
 enum HoldingSince {
     /// - Parameters:
-    ///   - hasWitness: Whether the head has a ``Witness``, so that its entry began with a lower number than its own.
+    ///   - hasWitness: Whether the head has a ``Witness``, a second znode that uses up sequence numbers before its own.
     ///   - parent: The `Stat` of the lock's path, as of the listing.
     ///   - record: The data of the lock's path, at the same version as `parent`.
     /// - Returns: Milliseconds since 1970 according to the server's clock, or `nil` if the time cannot be inferred.
     static func grantTime(
         _ head: ContenderName, _ entry: QueueEntry, hasWitness: Bool = false, parent: Stat, record: ParentData?
     ) -> Int64? {
-        // A multi-lock is granted only when it is first in all of its queues.
+        // A hidden entry has no times. A multi-lock, which has `links`, is granted only once it is first in all queues.
         guard !entry.isHidden, entry.links == nil else { return nil }
         let firstNumber = head.sequence.rawValue &- (hasWitness ? Witness.precedingNumbers : 0)
         if firstNumber == 0 || parent.pzxid == entry.fencingToken.rawValue { return entry.entered }

@@ -36,17 +36,14 @@ package struct VisitedZnode: Sendable {
     package let stat: Stat
     /// The number of its children that are contenders, including the znodes of a ``PermitReserve``.
     package let contenderCount: Int
-    /// The number of its children that are witnesses.
     package var witnessCount: Int = 0
     let reservedPermits: Int
 }
 
-/// The outcome of a search for locks.
 package struct LockSearchResult: Sendable {
     package var locks: [LockSummary] = []
     /// When the holders acquired their locks, where that is known; see ``QueueSnapshot/holdingSince``.
     package var holdingSince: [NodePath: Int64] = [:]
-    /// The use of the semaphores' permits.
     package var permitUsage: [NodePath: PermitUsage] = [:]
     /// The znodes whose children the client has no permission to list. Locks may be held at or beneath them.
     package var denied: [NodePath] = []
@@ -59,7 +56,6 @@ package struct LockSearchResult: Sendable {
 }
 
 enum LockSearch {
-    /// The maximum number of znodes to read concurrently.
     static let maximumConcurrentReads = 256
     /// Limits a search to 10,000 znodes a second, so that a large tree leaves most of a server's time to other clients.
     static let timePerZnode: Duration = .microseconds(100)

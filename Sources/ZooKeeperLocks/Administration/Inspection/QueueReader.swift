@@ -7,7 +7,6 @@ struct QueueReader: Sendable {
     let path: NodePath
     private var cache: [ContenderName: QueueEntry] = [:]
 
-    /// The maximum number of contenders to read concurrently.
     private static let maximumConcurrentReads = 64
 
     /// How often to list a queue whose contenders have all left before their records could be read. It may never have been
@@ -37,7 +36,7 @@ struct QueueReader: Sendable {
         }
     }
 
-    /// Omits the contenders that have left since the listing.
+    /// Returns the queue for a listing. Reads the records that are not cached, and omits those that no longer exist.
     ///
     /// - Parameter names: The children of the lock's path.
     mutating func read(_ names: [String]) async throws(ZooKeeperError) -> QueueSnapshot {

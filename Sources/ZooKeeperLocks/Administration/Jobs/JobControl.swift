@@ -249,7 +249,6 @@ public struct JobControl: Sendable {
             .dataTooLarge, operation, "the \(name) is \(text.utf8.count) bytes, but the limit is \(limit) bytes")
     }
 
-    /// Returns the error for an operation on a path that has no job.
     package func missingJob(_ operation: String) -> ZooKeeperError {
         error(.noNode, operation, "there is no scheduled job at this path; check the path, or start an instance first")
     }

@@ -174,7 +174,6 @@ extension Contender: LeaseHolder {
         return true
     }
 
-    /// Resumes the callers that are waiting for the release.
     func resumeReleaseWaiters() {
         let waiters = state.withLock { state in
             state.isReleaseComplete = true

@@ -73,6 +73,7 @@ final class PrivacyCheck: Sendable {
         for handler in handlers { handler(verdict) }
     }
 
+    /// Reads the paths' ACLs. An open path fails the check if it is a given one, and is closed if it is an inner one.
     private func read(_ paths: Paths) {
         let all = paths.given + paths.inner
         session.submitAll(all.map(Request.getACL), deadline: deadline) { [self] results in
@@ -99,7 +100,8 @@ final class PrivacyCheck: Sendable {
         }
     }
 
-    /// Gives the recipe's ACL to its inner paths, unless an application has created or adopted one of them.
+    /// Gives the recipe's ACL to its open inner paths. Fails instead if the data of one lacks the ``PathMark``, which
+    /// means that an application has created or adopted it.
     private func close(_ open: [(path: NodePath, version: Int32)]) {
         session.submitAll(open.map { .get($0.path, watch: nil) }, deadline: deadline) { [self] reads in
             for case (let znode, .success(.data(let data, _))) in zip(open, reads) where !PathMark.isMarked(data) {
@@ -109,6 +111,7 @@ final class PrivacyCheck: Sendable {
                 (try? read.get()).map { _ in .setACL(znode.path, acl: acl, version: znode.version) }
             }
             session.submitAll(writes, deadline: deadline) { [self] results in
+                // Check the earlier reads too. Their `getACL` requests are never sent, and only supply the paths.
                 for case (let write, .failure(let failure)) in zip(
                     writes + open.map { .getACL($0.path) }, results + reads)
                 where !failure.mayBeRetried && ![.noNode, .badVersion].contains(failure.code) {

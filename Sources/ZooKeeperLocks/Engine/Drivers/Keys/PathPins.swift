@@ -26,7 +26,7 @@ final class PathPins: Sendable {
 
     private var deadline: RequestDeadline { .keepingPlace(after: lockQueue.client.configuration.requestTimeout) }
 
-    /// Creates a *pin*, an ephemeral child that keeps other clients from deleting a path that existed a moment ago.
+    /// Creates a pin under a path that existed a moment ago. If the path has since been deleted, this tries again.
     ///
     /// `completion` receives a failure only if the session has no room for another ephemeral znode. After any other
     /// failure, the entry transaction either succeeds without the pin or reports the cause itself.

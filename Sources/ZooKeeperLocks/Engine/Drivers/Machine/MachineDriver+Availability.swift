@@ -43,8 +43,8 @@ extension MachineDriver {
         }
     }
 
-    /// Reads whether the queues are busy, and enters them unless that rejects the call, which does not wait. In a busy
-    /// queue, its znode would only make the next such call fail too.
+    /// For a call that does not wait, reads whether the queues are busy, and then rejects the call or enters them. In a
+    /// busy queue, the call's znode would only make the next such call fail too.
     private func checkAvailability(in session: Session) {
         let initial = AvailabilityCheck(
             paths: paths, policy: lockQueue.policy, acl: configuration.acl, stripes: ticket.queues?.stripes)

@@ -23,7 +23,7 @@ extension MachineDriver {
         entry.session.submit(request, deadline: deadline, owner: entry, handler: handler)
     }
 
-    /// Passes what an entry has shown about a queue to the session, and returns whether the contender is first in it.
+    /// Records what a create has shown about a queue. Returns `true` only if the contender is known to be first in it.
     func record(_ finding: QueueAccess.Finding, in queue: Int, _ entry: Entry) -> Bool {
         switch finding {
         case .createdPath:

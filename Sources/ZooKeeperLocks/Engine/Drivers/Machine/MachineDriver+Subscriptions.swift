@@ -27,6 +27,7 @@ extension MachineDriver {
         monitored.forEach(entry.session.stopMonitoring)
     }
 
+    /// Has the session's heartbeats check a znode. If the lock is not held, `holder` is `nil` and nothing is posted.
     private func startMonitoring(_ name: String, in queue: Int, for holder: Contender?, _ entry: Entry)
         -> Session.MonitoredNodeID
     {

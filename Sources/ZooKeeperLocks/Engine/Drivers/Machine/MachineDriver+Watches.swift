@@ -25,7 +25,6 @@ extension MachineDriver {
         }
     }
 
-    /// Lists a queue for its machine.
     func list(_ queue: Int, step: Int, _ entry: Entry) {
         let path = path(ofQueue: queue)
         // The final listing can share one that is already in flight. The next listing would be sent after the delete, and
@@ -51,7 +50,6 @@ extension MachineDriver {
         session.services.semaphores.record(listing, stat, of: lockQueue.path, permits: permits, in: session)
     }
 
-    /// Lists a queue and watches its children.
     func listAndWatch(_ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         let path = path(ofQueue: queue)
         do {

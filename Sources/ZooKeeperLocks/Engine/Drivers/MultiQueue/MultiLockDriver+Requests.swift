@@ -98,7 +98,7 @@ extension MultiLockDriver {
                 record(QueueAccess.finding(in: .success(outcome), of: access, lockQueue.policy), in: queue, entry)
             }
             let isFirstInAll = isFirstByQueue?.allSatisfy { $0 } ?? false
-            // The listings repeat a check that has not passed.
+            // Unless the privacy check has passed, do not report being first. The listings then repeat that check.
             let needsListings = privacy.map { $0.verdict != .closed } ?? false
             entry.post(.created(outcomes.map { .init($0) }, isFirst: isFirstInAll && !needsListings))
         }
@@ -115,7 +115,7 @@ extension MultiLockDriver {
         }
     }
 
-    /// Creates the paths of these queues. One that is below another waits for it, or would create it as an open parent.
+    /// Creates the queues' paths, ancestors first. A nested path would otherwise create its ancestor with an open ACL.
     private func createPaths(of queues: [Int], _ pins: PathPins?, _ step: Int, _ entry: Entry) {
         let remaining = Set(queues.map { paths[$0] })
         let isNested = { (queue: Int) in

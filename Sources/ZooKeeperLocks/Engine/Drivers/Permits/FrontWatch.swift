@@ -39,6 +39,7 @@ final class FrontWatch: Sendable {
 
     func cancel() { update { $0.isCancelled = true } }
 
+    /// Applies `change`, and calls `onChange` once if it is due. After that or a cancellation, removes the watches.
     private func update(_ change: (inout State) -> Void) {
         let (unneeded, isDue) = state.withLock { state in
             change(&state)

@@ -10,7 +10,8 @@ extension QueueDriver {
         if name != previous { entry.services.semaphores.rename(entry, from: previous, to: name) }
     }
 
-    /// Serves a waiter's listing from the front of its semaphore's queue, or calls `listQueue` if that is not possible.
+    /// Serves a waiter's listing by checking which of the first known contenders still exist; see ``QueueFront``. Calls
+    /// `listQueue` if that is not possible.
     func listFront(step: Int, watching: Bool, _ entry: Entry, otherwise listQueue: @escaping @Sendable () -> Void) {
         let own = withCore { core -> ContenderName? in
             if case .listing(let own) = core.machine.phase { ContenderName(own.name) } else { nil }
@@ -56,7 +57,7 @@ extension QueueDriver {
         }
     }
 
-    /// Touches the znodes of other sessions' waiters in `names`, which fires the watches on those znodes.
+    /// Wakes other sessions' waiters in `names` by *touching* their znodes: rewriting the same data fires the watches.
     ///
     /// The requests continue even if this contender leaves the queue. They are not combined in a transaction, which
     /// would fail entirely if one of the waiters had just timed out and deleted its znode.

@@ -23,7 +23,8 @@ extension SemaphoreTable {
         }
     }
 
-    /// - Parameter calls: One call with a watch, or any number without one.
+    /// Sends a *probe*, which replaces a listing by checking which of the first known contenders still exist. `calls`
+    /// is one call with a watch, or any number without one.
     private func probe(_ queue: LockQueue, for calls: [FrontCall], in session: Session) {
         let plan = byPath.withLock { $0[queue.path]?.plan(for: calls) }
         guard let plan else { return finish(calls, queue, in: session) { _ in nil } }

@@ -69,8 +69,8 @@ final class SemaphoreTable: Sendable {
         }
     }
 
-    /// Lets free permits pass a waiter that has crashed, and therefore wakes no other. In each heartbeat period, this checks
-    /// the semaphores that had no listing. Another period follows while there are waiters.
+    /// Checks the semaphores that had no listing in this period, because a waiter that has crashed wakes no successor
+    /// and could leave permits unused. This repeats every 1/8 of the session timeout while there are waiters.
     private func poll(_ session: Session) {
         isPolling.withLock { $0 = false }
         let all = byPath.withLock { semaphores in
