@@ -66,7 +66,8 @@ final class CancellationShield: Sendable {
         return true
     }
 
-    /// A detached task does not know the bodies around it, but a body that cancels it evidently controls its work.
+    /// Cancels `body` if a body that has cancelled the caller loses its lock. A detached task does not know the bodies
+    /// around it, but a body that cancels it evidently controls its work.
     private func stopAtLossOfCancellers(_ body: RunningBody) {
         let loss = EnclosingLoss(
             in: RunningBody.cancellers, under: Watchdog.enclosing, ignoring: lease, includingStarters: true)

@@ -53,8 +53,7 @@ extension HeldResource {
                 let hasRestarted = restartAfterProgress(holder)
                 guard !hasRestarted else { return }
                 holder.endEarly(.heldTooLong)
-                // Start the grace period when the holder is notified, because a process that was paused has had no time
-                // to stop.
+                // Start the grace period at the notification, because a paused process has had no time to stop.
                 holder.schedule(at: .now + limit / 10) { $0.forceRelease(after: limit) }
             }
         }

@@ -6,13 +6,14 @@ import ZooKeeper
 package enum ChildName: Sendable {
     /// A ``Witness``, which contains nothing and may be unreadable.
     case witness
-    /// An anchor, which contains nothing and may be unreadable.
+    /// A znode that keeps an ACL in use (see `ACLAnchors`). It contains nothing and may be unreadable.
     case anchor
+    /// An empty, persistent child that keeps the servers from deleting a container.
     case keeper
     case jobNode
     /// The record of ``PermitChanges``.
     case permitChanges
-    /// One of the `PathPins`.
+    /// An ephemeral child that keeps the path from being deleted while a call enters several queues; see `PathPins`.
     case pin
     /// The test lock of `zklock doctor`.
     case doctorLock

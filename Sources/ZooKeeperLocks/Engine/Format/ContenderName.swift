@@ -67,7 +67,7 @@ struct ContenderName: Hashable, Sendable {
         return hasHyphens && count == 28 && digits(from: 28) == 8 ? 36 : nil
     }
 
-    /// Returns the claim that the claim text at `start` represents, and the index at which the claim text ends.
+    /// Returns the claim that the text at `start` represents and the index at which it ends, or `nil` if there is none.
     private static func claim(at start: Int, _ isProtected: Bool, _ text: Text) -> (claim: Claim, end: Int)? {
         for claimText in claimTexts where has(claimText.text, at: start, text) {
             return (claimText.claim, start + claimText.text.count)
@@ -182,7 +182,6 @@ struct ContenderName: Hashable, Sendable {
         string.utf8.dropFirst(3).starts(with: "ffff".utf8) && uuid.hasPrefix(naming.identifier(Self.renewalPrefix))
     }
 
-    /// The naming scheme that this name follows.
     var naming: ContenderNaming {
         guard string.utf8.starts(with: Self.protectedPrefix) else { return .kazoo }
         return string.utf8.dropFirst(Self.protectedPrefix.count + 8).first == UInt8(ascii: "-")

@@ -9,9 +9,8 @@ enum ParentData: Hashable, Sendable {
     case foreign
     /// Data that this library has written.
     ///
-    /// `lastHead` is the last holder that recorded its release. That contender and
-    /// all contenders ahead of it have left the queue. `permits` is the number of permits if the path belongs to a
-    /// semaphore.
+    /// `lastHead` is the last holder that recorded its release. That contender and all contenders ahead of it have left
+    /// the queue. `permits` is the number of permits if the path belongs to a semaphore.
     case ours(lastHead: ContenderName?, permits: Int? = nil)
 
     /// The initial data of a lock's parent znode.
@@ -41,7 +40,8 @@ enum ParentData: Hashable, Sendable {
     var permits: Int? { if case .ours(_, let permits) = self { permits } else { nil } }
 
     init(_ data: [UInt8]) {
-        // A container that was created as a parent counts as empty, like one without a mark.
+        // The *mark* is this library's first line. A container that was created only as a parent has it, but stores
+        // nothing, and counts as foreign too.
         guard PathMark.isMarked(data), !PathMark.isBlank(data) else {
             self = .foreign
             return

@@ -26,7 +26,6 @@ public struct StripeLayout: Hashable, Sendable {
 
     func stripe(of key: some StringProtocol) -> Int { Int(StripeHash.hash(key.utf8) % UInt64(count)) }
 
-    /// Returns the lock path of the stripe with the given number.
     func path(ofStripe number: Int, at path: NodePath) -> NodePath {
         let digits = String(number)
         return path.appending(unchecked: Self.stripe + String(repeating: "0", count: 5 - digits.count) + digits)

@@ -66,7 +66,6 @@ final class HeldKeys: BodyGrant {
         return HeldKeys(keys, at: path, layout: layout, lease: inner.lease, joined: inner.scope)
     }
 
-    /// Runs `body` under the lease.
     func run<R>(
         _ body: (Lease) async throws -> sending R, isolation: isolated (any Actor)?
     ) async throws -> sending R {

@@ -44,7 +44,8 @@ extension LockQueue {
         return BodyLease(lease: lease, scope: ReentrantScope(lease, of: self, within: enclosing))
     }
 
-    /// - Returns: `nil` if the scope has ended in the meantime, or no longer covers the claim.
+    /// Waits until `outer` admits this call to its lease. Returns `nil` if that scope has ended in the meantime, or no
+    /// longer covers the claim.
     func join(
         _ outer: ReentrantScope, _ plan: CallPlan, file: String, line: Int
     ) async throws(LockError) -> BodyLease? {

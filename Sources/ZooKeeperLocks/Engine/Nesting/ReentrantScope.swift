@@ -27,7 +27,6 @@ final class ReentrantScope: Sendable {
         }
     }
 
-    /// The result of a request for admission.
     enum Admission: Sendable {
         case admitted
         /// The scope has ended, or its lease has been released.
@@ -224,8 +223,7 @@ final class ReentrantScope: Sendable {
 
     // MARK: Ending
 
-    /// Ends this scope. Stops admitting nested scopes and waits for those that are inside, even if the task is
-    /// cancelled.
+    /// Stops admitting nested scopes, and waits for those that are inside, even if the task is cancelled.
     func end() async {
         let ending = ending
         let (waiting, inside) = state.withLock { state in

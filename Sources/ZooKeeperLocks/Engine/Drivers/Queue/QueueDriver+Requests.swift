@@ -9,7 +9,7 @@ extension QueueDriver {
         case .create(let prefix): create(prefix, entry)
         case .list(let step) where lockQueue.policy.isSemaphore && step != QueueMachine.refreshPositionStep:
             let listQueue: @Sendable () -> Void = { [self] in list(0, step: step, entry) }
-            // The front can come from the listing of another contender, which says nothing about this one's check.
+            // The ``QueueFront`` can come from another contender's listing, which skips this one's privacy check.
             let mayUseFront =
                 !PrivacyCheck.isNeeded(for: configuration.acl) || withCore(\.machine.hasListedInConnection)
             if mayUseFront { listFront(step: step, watching: false, entry, otherwise: listQueue) } else { listQueue() }
@@ -108,7 +108,7 @@ extension QueueDriver {
         entry.post(.created(finding.result(from: result), isFirst: isFirst && !needsListing))
     }
 
-    /// Sends the delete of the contender's znode and its witness.
+    /// Sends the delete of the contender's znode and its ``Witness``.
     ///
     /// - Parameter version: The parent's version, if the same transaction records the znode as the last head.
     private func delete(_ name: String, recordingAt version: Int32?, _ entry: Entry) {

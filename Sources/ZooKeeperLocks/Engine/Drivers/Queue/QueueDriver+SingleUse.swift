@@ -14,7 +14,8 @@ extension QueueDriver {
         // A path whose ACL keeps contenders out would remain with that ACL, because a container that has had no
         // child stays for five minutes, or indefinitely on servers before 3.10.
         let admitsContenders = acl.queueAccessFailure == nil && session.isKnownUsable(acl)
-        // The servers may delete the path at any time, which is safe only once its ACL has an anchor.
+        // The servers may delete the path at any time. Unless a lasting znode, the *anchor*, has the same ACL,
+        // recreating the path could then leave a snapshot that they cannot load (ZOOKEEPER-4689).
         guard admitsContenders, session.isAnchored(acl) else { return }
         guard ticket.reservation?.isOnlyCall(for: lockQueue.pathHash) == true else { return }
         let hadRequestedPath = withCore { exchange(&$0.driverState.hasRequestedPath, with: true) }
@@ -33,6 +34,7 @@ extension QueueDriver {
             [self] result in
             switch result {
             case .success(let container): recordCreation(of: container, entry)
+            // The parent may have had no child, so create and delete one to let the servers remove the parent.
             case .failure(let failure): if let parent, failure.isTransient { session.giveChild(to: parent) }
             }
         }

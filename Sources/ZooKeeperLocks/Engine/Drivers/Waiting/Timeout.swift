@@ -80,8 +80,7 @@ struct Timeout {
         ZooKeeperError(.requestTimedOut, operation: operation, path: path, detail: client.explaining(Self.noResponse))
     }
 
-    /// Returns the error for a call that got no response in time, because of either the client's backlog or the
-    /// servers.
+    /// Returns the error for a call that got no response in time, because of the client's backlog or the servers.
     ///
     /// - Parameter explainsOutage: Whether to add the known reasons why the servers are unavailable.
     private func cause(in client: ZooKeeperClient, isResponding: Bool, explainsOutage: Bool = true) -> ZooKeeperError {

@@ -247,8 +247,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         continueSearch()
     }
 
-    /// Handles one listing of a search for *late* znodes, which a server has created after their requests were
-    /// abandoned.
+    /// Handles one listing of a search for *late* znodes, which a server created after their requests were abandoned.
     private mutating func listed(_ parent: NodePath, _ result: RequestResult) {
         searchCount -= 1
         if case .failure(let failure) = result, failure.mayBeRetried {

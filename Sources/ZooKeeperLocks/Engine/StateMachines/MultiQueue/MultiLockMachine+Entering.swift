@@ -160,6 +160,7 @@ extension MultiLockMachine {
         handleRecoveryResult()
     }
 
+    /// Finds the entry's znodes once the listings and the *flush*, a quorum write sent before them, have completed.
     private mutating func handleRecoveryResult() {
         guard case .recovering(let flushed?, let listings) = phase, let listed = listings.all else {
             return
@@ -169,7 +170,7 @@ extension MultiLockMachine {
             return retryLater(.recover)
         }
         var found: [Node] = []
-        // The znodes of which a listing has only the witness.
+        // The znodes that a listing omits although it contains their ``Witness``.
         var unlisted: [Node] = []
         for (queue, result) in listed.enumerated() {
             switch result {

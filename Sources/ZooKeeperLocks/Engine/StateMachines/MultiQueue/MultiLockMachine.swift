@@ -45,7 +45,6 @@ struct MultiLockMachine: Sendable {
         case removedAll(Result<Void, RequestFailure>)
         /// ``LeftoverNodes`` has finished with a discarded znode.
         case removed(Node)
-        /// An event for the machine of one queue.
         case inQueue(Int, QueueMachine.Event)
         case leaseEnded(LossReason)
         case paused(step: Int)
@@ -82,7 +81,6 @@ struct MultiLockMachine: Sendable {
         case removeAll([Node], recording: [Int: Int32], first: [Int] = [])
         /// Leave a znode that is missing, or whose delete has failed, to ``LeftoverNodes``.
         case discard(Node)
-        /// An action from the machine of one queue.
         case inQueue(Int, QueueMachine.Action)
         case pause(QueueMachine.Pause, step: Int)
         case grant([Node], czxid: Int64)

@@ -25,8 +25,7 @@ extension QueueMachine {
         transition(to: .waiting(wait))
         guard wait.predecessorIsGone, isConnected else { return watchChildrenIfNeeded(wait) }
         guard wait.predecessorIsHead else {
-            // Either the predecessor stopped waiting, or the watch event for the second predecessor has not arrived
-            // yet.
+            // Either the predecessor stopped waiting, or the second predecessor's watch event has not arrived yet.
             if !wait.isReadingParent { begin(.list(wait.own)) }
             return
         }

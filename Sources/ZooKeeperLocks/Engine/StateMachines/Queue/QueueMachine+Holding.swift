@@ -20,8 +20,7 @@ extension QueueMachine {
         if case .held(let own, isLost: false) = phase { notifyOfRevocation(own) }
     }
 
-    /// Notifies the holder of the revocation request, if there is one. A waiter is notified when it is granted the
-    /// lock.
+    /// Notifies the holder of the revocation request, if there is one. A waiter is notified at its grant.
     mutating func notifyOfRevocation(_ own: OwnNode) {
         guard let revocation, revocation.node == own.name else { return }
         actions.append(.notifyRevocation(revocation.request))

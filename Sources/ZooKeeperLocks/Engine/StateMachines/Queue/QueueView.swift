@@ -56,8 +56,8 @@ struct QueueView: Hashable, Sendable {
     /// Creates the view of a contender that is alone in its queue.
     init(head: ContenderName) { self.head = head }
 
-    /// Evaluates a listing for the contender whose znode is `own`. Returns `nil` if that znode is not in `queue`
-    /// because another client deleted it.
+    /// Evaluates a listing for the contender whose znode is `own`. Returns `nil` if that znode is not in `queue`,
+    /// because another client has deleted it or the server omits it.
     init?(
         _ queue: QueueListing, own: ContenderName?, policy: QueuePolicy = .exclusive,
         injectedBugs: InjectedBugs = .none
@@ -76,7 +76,8 @@ struct QueueView: Hashable, Sendable {
         if own.sequence.rawValue != 0, !injectedBugs.ignoresWitnesses { block(by: queue.unmatchedWitnesses) }
     }
 
-    /// Treats the contenders of unmatched witnesses as exclusive holders, because their claims and numbers are unknown.
+    /// Makes the contender wait for each ``Witness`` whose own contender is missing from the listing. Those contenders
+    /// count as exclusive holders, because their claims and numbers are unknown.
     private mutating func block(by witnesses: [String]) {
         guard let first = witnesses.first else { return }
         unmatchedWitness = first
@@ -126,9 +127,9 @@ struct QueueView: Hashable, Sendable {
         predecessor = ahead.last
         guard predecessor != nil, let permits = policy.permits else { return }
         let reserve = policy.reserve(in: queue.numberedZero.filter { $0.precedes(own) })
-        // If the contenders ahead request more permits than exist, the last of them is also waiting and will touch
-        // its znode when it is granted. The reserve is left out of this sum, because it can be inserted ahead of
-        // contenders that already hold permits.
+        // If the contenders ahead request more permits than exist, the last of them is also waiting, and its grant will
+        // wake this one with a write to its znode. The reserve (``PermitReserve``) is left out of this sum, because it
+        // can be inserted ahead of contenders that already hold permits.
         let requested = queue.permits(ofFirst: ahead.count, policy) - reserve
         if requested + reserve + policy.weight(own) <= permits {
             grantCondition = .now

@@ -121,9 +121,8 @@ struct PathRenewal: Sendable {
             return listed(RenewalListing(names, at: path), replies, elapsed)
         case .created(let node, _):
             renewer = .created(node)
-            // The renewer blocks the queue from now on. It may wait for a second,
-            // plus twice the time in which the previous contenders left. If the path has no numbers left, it gets only
-            // that second.
+            // The renewer blocks the queue from now on. It may wait for a second, plus twice the time in which the
+            // previous contenders left. If the path has no numbers left, it gets only that second.
             limit = elapsed + (isExhausted ? .zero : elapsed * 2) + .seconds(1)
             return listAgain(elapsed, after: .zero)
         case .committed:

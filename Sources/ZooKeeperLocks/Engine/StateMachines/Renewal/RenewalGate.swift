@@ -13,8 +13,8 @@ struct RenewalGate: Sendable {
 
     func isClosed(for path: NodePath, at now: Uptime) -> Bool { renewers[path].map { now < $0.end } ?? false }
 
-    /// Closes the gate, which delays the session's entries, if the head of the queue is a renewer. Otherwise
-    /// this opens the gate.
+    /// Closes the gate if the head of the queue is a *renewer*, the znode with which a client blocks the queue while it
+    /// replaces the path. Otherwise this opens the gate.
     ///
     /// The retries of a delayed entry list the queue, so they open the gate when the renewal has ended.
     mutating func record(_ queue: QueueListing, of path: NodePath, at now: Uptime) {
