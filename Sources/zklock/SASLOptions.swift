@@ -59,6 +59,8 @@ struct SASLOptions: ParsableArguments {
         case digestFile(Setting), digest(Setting), kerberos(SASL)
     }
 
+    /// Returns the selected mechanism, or `nil` for no SASL. Any Kerberos variable selects Kerberos, unless
+    /// `ZKLOCK_KERBEROS` is false or `--sasl-file` is given.
     private func mechanism(_ environment: Setting.Lookup) throws -> Mechanism? {
         let file = Setting("--sasl-file", saslFile, or: "ZKLOCK_SASL_FILE", in: environment)
         let service = Setting("--kerberos-service", kerberosService, or: "ZKLOCK_KERBEROS_SERVICE", in: environment)
@@ -89,6 +91,7 @@ struct SASLOptions: ParsableArguments {
 
     private static func kerberos(service: Setting?, principal: Setting?, client: String?) throws -> SASL {
         if client == nil { try Environment.rejectEmpty("ZKLOCK_KERBEROS_CLIENT_PRINCIPAL") }
+        // These two are alternatives. An option overrides a variable, but two options or two variables conflict.
         if let service, let principal, service.isOption == principal.isOption {
             throw ValidationError("use either \(service.source) or \(principal.source), not both")
         }

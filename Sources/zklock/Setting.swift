@@ -62,7 +62,6 @@ struct Setting {
         return servers
     }
 
-    /// Reads the file that the value refers to.
     func fileContents() throws -> [UInt8] {
         guard let contents = SavedText.bytes(ofFile: try fileName()) else { throw unreadableFile() }
         return contents

@@ -140,7 +140,8 @@ struct FailoverCheck {
                 + handshake.brief, alternative + advice.joined(separator: "; also "))
     }
 
-    /// Returns the client settings that outlast a silent leader, with their price, unless the servers' limit rules them out.
+    /// Returns advice on client settings that keep a lock while the followers `wait` for a silent leader, and on their
+    /// cost. Returns `nil` if the tick is unknown, or no permitted session timeout is long enough.
     private func clientAdvice(afterSyncTimeout wait: Duration) -> String? {
         guard let tick = TimeoutCheck(servers: servers).tick else { return nil }
         var informed = self

@@ -26,7 +26,7 @@ enum PathAgeCheck {
         return [.ok("no path found under \(root) that is running out of sequence numbers\(scope)")]
     }
 
-    /// Returns no children if they cannot be listed, or are too many to search.
+    /// Returns any warning about `path`, and the children to search, which are `nil` if unreadable or too many.
     private static func visit(_ path: NodePath, _ client: ZooKeeperClient) async -> (Finding?, [NodePath]?) {
         do throws(ZooKeeperError) {
             guard let stat = try await client.exists(path) else { return (nil, []) }
@@ -41,7 +41,7 @@ enum PathAgeCheck {
     }
 
     static func finding(for path: NodePath, _ stat: Stat) -> Finding? {
-        // A server counts creations, and reports twice that number less the remaining children, which can overflow.
+        // `cversion` is twice the number of children ever created, less those that remain. It can overflow `Int32`.
         let used = Int64(UInt32(bitPattern: stat.cversion &+ stat.numChildren) / 2)
         guard used >= SequenceNumber.renewalPoint else { return nil }
         return .warning(

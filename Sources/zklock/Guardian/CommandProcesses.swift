@@ -34,8 +34,9 @@ struct CommandProcesses {
         nextToAsk = Set(entries.map(\.identity))
     }
 
-    /// Asks the processes that have missed the request to stop, once each. A process that a cleanup has started is asked
-    /// only if the previous call has already found that it, or an ancestor, was left behind by its parent.
+    /// Signals each process that has not yet been asked to stop, with SIGTERM if it ignores `signal`. A process that
+    /// started after the request may be part of a cleanup, so it is spared until the previous call has found that it,
+    /// or an ancestor, has outlived its parent.
     mutating func passRequestOn(by signal: Int32) {
         let entries = search()
         let visible = Set(entries.map(\.pid))

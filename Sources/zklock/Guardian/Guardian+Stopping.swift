@@ -129,10 +129,10 @@ extension Guardian {
         if !hasDescendants() { finish(status ?? 0, left: 0) }
     }
 
-    /// Returns whether any of the command's processes remain. Orphans are reparented to the guardian, so only
-    /// strays can remain if it has no children.
+    /// Returns whether any of the command's processes remain. Orphans are reparented to the guardian, so without
+    /// children only strays can remain, which another PID namespace has adopted; see ``CommandProcesses``.
     mutating func hasDescendants() -> Bool {
-        // The signal monitor is also a child. Stop it once it is the only one left.
+        // The signal monitor is also a child. Once it is the only one left, `takeTerminalBack` stops it.
         if let witness = signalMonitor?.pid, status != nil, Descendants.visible.allSatisfy({ $0.pid == witness }) {
             takeTerminalBack()
         }

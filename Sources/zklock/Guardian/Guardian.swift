@@ -12,9 +12,8 @@ import _ZooKeeperProcessControl
 /// reason, the socket closes and the guardian kills all processes. If the guardian is killed instead, zklock inherits
 /// its children in the same way and kills them. If both are killed, the ``GroupKillSwitch`` ends the command's process group.
 ///
-/// zklock also sends the lease deadline to the guardian several times per session timeout. The guardian stops the
-/// command on its own when that deadline approaches, so the command does not keep running if zklock is suspended or
-/// starved of CPU.
+/// zklock also sends the lease deadline several times per session timeout. The guardian stops the command on its own
+/// when that deadline approaches, so the command does not keep running if zklock is suspended or starved of CPU.
 ///
 /// The guardian cannot kill processes of another user (`sudo`), or processes that a daemon starts on the command's
 /// behalf (`at`, `systemd-run`, `docker`), which are not descendants.
@@ -73,8 +72,7 @@ struct Guardian {
         limitMonitor = ProcessLimitMonitor(isQuiet: isQuiet)
     }
 
-    /// Runs the guardian's event loop until the process exits. The loop can block because the process has no other
-    /// threads.
+    /// Runs the event loop until the process exits. The loop can block because the process has no other threads.
     mutating func run() -> Never {
         ThisProcess.setName(Self.name)
         ThisProcess.setCommandLine(Self.name)
@@ -193,8 +191,7 @@ struct Guardian {
         if work.stopSignals.contains(number) { processes.recordRequest(by: number, toGroup: nil) }
         let wasSent = Descendants.send(number, to: processes.search(), includingGroup: group)
         if wasSent { work.received(number) }
-        // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants to stop
-        // them too.
+        // A shell's background processes ignore SIGINT, but a user who presses Ctrl-C wants to stop them too.
         guard number == SIGINT, !stop.hasBegun else { return }
         // Continue as if the signal had killed the command, whose wait status would then be the signal's number.
         status = number
@@ -204,8 +201,7 @@ struct Guardian {
 
     private mutating func startIfRequested() {
         guard let start else { return }
-        // Do not start a command that would have to be stopped immediately, because it might complete its work before
-        // it is killed.
+        // Do not start a command that must be stopped immediately, because it might complete its work before the kill.
         guard BootTime.now < stop.stopDue else { return cancelStart() }
         self.start = nil
         begin(start)
@@ -236,8 +232,7 @@ struct Guardian {
         let takesTerminal = start.takesTerminal && terminal?.isJobInForeground == true
         let process = ChildProcess(
             arguments: command, mask: originalMask, terminal: takesTerminal ? terminal?.descriptor : nil)
-        // The terminal sends Ctrl-C only to its foreground group, so a process in the command's group reports it to
-        // zklock.
+        // Ctrl-C reaches only the foreground group, so a process in the command's group reports it to zklock.
         if start.reportsTerminalSignals, terminal != nil { signalMonitor = TerminalSignalMonitor(reportingTo: socket) }
         do throws(ChildProcess.SpawnError) {
             killSwitch = try GroupKillSwitch()

@@ -4,7 +4,6 @@ import ZooKeeperLocks
 import _ZooKeeperMutex
 import _ZooKeeperProcessControl
 
-/// The connection from zklock to its guardian.
 final class GuardianLink: Sendable {
     let pid: pid_t
     private let socket: MessageSocket

@@ -2,8 +2,7 @@ import FoundationEssentials
 import Glibc
 import ZooKeeper
 
-/// One end of a socket pair that preserves message boundaries. It also detects when the other end is closed, for
-/// whatever reason.
+/// One end of a socket pair that preserves message boundaries, and detects when the other end closes for any reason.
 struct MessageSocket: Sendable {
     let descriptor: Int32
 

@@ -21,8 +21,7 @@ struct ProcessTree {
 
         func ignores(_ signal: Int32) -> Bool { ignoredSignals >> (signal - 1) & 1 == 1 }
 
-        /// Parses a `/proc/<pid>/stat` line such as `12 (name) S 1 12 …`. The name may contain any character, including
-        /// parentheses.
+        /// Parses a `/proc/<pid>/stat` line such as `12 (name) S 1 12 …`. The name may contain any character, even `)`.
         init?(stat line: String) {
             guard let open = line.firstIndex(of: "("), let end = line.lastIndex(of: ")"),
                 let pid = pid_t(line[..<open].dropLast())

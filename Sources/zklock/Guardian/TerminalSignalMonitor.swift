@@ -15,8 +15,7 @@ struct TerminalSignalMonitor {
 
     let pid: pid_t
 
-    /// Forks the monitor. The caller must be single-threaded and must have blocked all signals that could terminate a
-    /// process.
+    /// Forks the monitor. The caller must be single-threaded, and must have blocked all terminating signals.
     ///
     /// - Returns: `nil` if the fork fails.
     init?(reportingTo socket: MessageSocket) {

@@ -62,6 +62,7 @@ struct JobRunCommand: CleansUp {
         if status != 0 { throw ExitCode(status) }
     }
 
+    /// Requests a run, and returns zklock's exit status.
     private func request(_ period: Date?, _ control: JobControl, _ status: JobStatus) async throws -> Int32 {
         guard !status.isExternal else {
             throw ZklockError(
@@ -70,7 +71,7 @@ struct JobRunCommand: CleansUp {
         }
         if let current = status.runs.first, current.outcome == .running {
             let text = "the requested run starts after the one that is in progress on \(current.owner)"
-            // Without a known instance, a stored request could start a run at any later time.
+            // If no instance has published a schedule, a stored request could start a run at any later time.
             if !wait, status.schedule != nil {
                 try await control.requestRun(for: period, by: user.name)
                 job.report("\(text); to cancel it, use zklock job withdraw")

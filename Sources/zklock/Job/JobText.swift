@@ -85,7 +85,6 @@ enum JobText {
 
     static func name(_ run: JobRun) -> String { "the run for \(timestamp(run.scheduledTime))" }
 
-    /// Describes how a run has ended.
     static func outcome(_ run: JobRun) -> String {
         if run.stop != nil, let summary = run.failure { return "\(name(run)) on \(run.owner) was \(summary)" }
         guard let duration = run.duration else {

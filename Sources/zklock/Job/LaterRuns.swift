@@ -5,7 +5,6 @@ import ZooKeeperLocks
 enum LaterRuns {
     private static let count = 4
 
-    /// Returns the rows of the table.
     static func rows(_ status: JobStatus, now: Date) -> [[String]] {
         guard status.pause == nil, let summary = status.schedule, let next = status.nextScheduledTime else { return [] }
         return lines(summary, next: next, now: now).enumerated().map { [$0 == 0 ? "Then:" : "", $1] }

@@ -181,6 +181,8 @@ struct RecursiveChange: Sendable {
         }
     }
 
+    /// Changes one semaphore. `repeats` is `false` in the first pass, which waits for at most `firstWait`. If an
+    /// enclosing `zklock run` holds the semaphore, the change does not wait, because it would wait for itself.
     private func change(_ semaphore: SemaphoreTree.Member, repeats: Bool) async -> Attempt {
         let isNested = await NestedLock.isHeldByEnclosingRun(on: semaphore.path, client)
         if let limit = [isNested ? .zero : remainingTime, repeats ? nil : Self.firstWait].compactMap(\.self).min() {

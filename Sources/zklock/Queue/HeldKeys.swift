@@ -8,7 +8,7 @@ enum HeldKeys {
     /// Keeps this check cheap for a parent with very many keys.
     private static let maximumChecks = 256
 
-    /// Returns the names of the children that could be keys.
+    /// Returns the names of the children that could be keys, omitting the library's own znodes; see `ChildName`.
     static func candidates(in queue: QueueSnapshot) -> [String] {
         guard queue.entries.isEmpty else { return [] }
         // A key can have the name of a job's record, but every job also has a control znode.

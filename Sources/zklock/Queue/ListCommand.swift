@@ -98,6 +98,7 @@ struct ListCommand: AsyncParsableCommand {
         let hasNoHolders = queue.entries.isEmpty && search.locks.isEmpty
         let hasOtherFindings = hasRecords || !search.unmatchedWitnesses.isEmpty
         if !onlyJobs, !isUndetermined, !(hasNoHolders && hasOtherFindings) { show(queue, search, note: note) }
+        // A witness is an empty znode that accompanies a contender. Without that contender, it blocks the lock.
         for witness in search.unmatchedWitnesses where !onlyJobs {
             Zklock.printMessage(QueueText.describe(unmatchedWitness: witness))
         }

@@ -5,7 +5,7 @@ extension QueueSnapshot {
     /// reader waits if a writer holds the lock or is queued. On a semaphore, a contender waits if no permit is free or
     /// others are already waiting.
     func isHeld(forReaders: Bool) -> Bool {
-        // A witness whose contender is missing blocks every new contender.
+        // A witness is an empty znode that accompanies a contender. Without that contender, it blocks the queue.
         if others.contains(where: { ChildName($0) == .witness }) { return true }
         guard let holder else { return false }
         switch holder.claim {

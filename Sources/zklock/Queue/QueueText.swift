@@ -187,8 +187,7 @@ enum QueueText {
         queue.others.isEmpty ? "" : "other child znodes: \(queue.others.joined(separator: ", "))".sanitized + "\n"
     }
 
-    /// Returns the rows with aligned columns. Control characters in the cells are replaced, so that they cannot affect
-    /// the terminal.
+    /// Returns the rows with aligned columns. Control characters are replaced, so that they cannot affect the terminal.
     static func aligned(_ rows: [[String]]) -> String {
         let rows = rows.map { $0.map(\.sanitized) }
         let columns = rows.map(\.count).max() ?? 0

@@ -118,8 +118,7 @@ extension LockedRun {
             switch event {
             case .signal(let number) where Self.nonFatalSignals.contains(number): _ = await signalWithoutCommand(number)
             case .signal(let number):
-                // Keep waiting briefly. Exiting immediately would make the next invocation repeat work that has just
-                // been completed.
+                // Keep waiting briefly, or the next invocation would repeat work that has just been completed.
                 isInterrupted = isInterrupted || number == SIGINT
                 interruption = interruption ?? number
                 limitWaitForRecord()

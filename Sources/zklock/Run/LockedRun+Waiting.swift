@@ -125,7 +125,6 @@ extension LockedRun {
         observeQueue()
     }
 
-    /// The path of the lock that the run is waiting for.
     var awaitedPath: NodePath { ownNode?.parent ?? plan.path }
 
     /// Starts following the queue to update the status line on a terminal. Without a terminal, reads the queue once for
@@ -177,6 +176,7 @@ extension LockedRun {
 
     // MARK: Failure to acquire the lock
 
+    /// Reports a failed wait. Returns `nil` if a `--once-per` run must first check what the holder is running.
     mutating func handleFailure(_ error: any Error) async -> RunOutcome? {
         if let interruption { return RunOutcome(signal: interruption) }
         guard case LockError.timedOut(let path, let ahead, let holder) = conflict(explaining: error) ?? error else {
@@ -185,7 +185,7 @@ extension LockedRun {
             // throttled the requests.
             guard (error as? LockError)?.isTimeout == true else { return RunOutcome(.failed) }
             hasTimedOut = true
-            // It does not show that another client holds the lock, so it must not count as success.
+            // Such a timeout does not show that another client holds the lock, so it must not count as success.
             return plan.conflictExitCode == 0 ? RunOutcome(.failed) : .exit(plan.conflictExitCode)
         }
         hasTimedOut = true
@@ -208,8 +208,7 @@ extension LockedRun {
     /// - Returns: `nil` if a `--once-per` run must first check what the holder is running.
     private mutating func notObtained(_ path: NodePath, ahead: Int?, holder: Holder?) -> RunOutcome? {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
-        // A `--try` run reaches this point only after a response from the servers, so its timeout always means a
-        // conflict.
+        // A `--try` run gets here only after a response from the servers, so its timeout always means a conflict.
         let isConflict = plan.timeout == .zero || (hasWaited && client?.state == .connected)
         let conflictIsSuccess = plan.conflictExitCode == 0
         if conflictIsSuccess, !isConflict {

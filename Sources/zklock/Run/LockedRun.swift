@@ -49,14 +49,12 @@ struct LockedRun {
     let continuation: AsyncStream<Event>.Continuation
     let guardian: GuardianLink
     let reporter: StatusReporter
-    /// When the wait began.
     var waitStart = ContinuousClock.now
     /// The client before it has connected, which can explain a timeout.
     var connectingClient: ZooKeeperClient?
     var client: ZooKeeperClient?
     var isConnected = false
     var lease: Lease?
-    /// When the lease was obtained.
     var grantTime = ContinuousClock.now
     var waiter: Task<Void, Never>?
     var queueObserver: Task<Void, Never>?
@@ -96,7 +94,6 @@ struct LockedRun {
     var attempt: JobAttempt?
     /// Why zklock stopped the command or did not start it, for the job's record.
     var stopReason: String?
-    /// How the command has ended.
     var commandStatus: WaitStatus?
     /// The signal that leaves the period incomplete, even if the command has exited with 0.
     var workStoppedBy: Int32?

@@ -68,9 +68,10 @@ enum CalendarUnit: String, Sendable {
         return min(time, start(ofPeriod: current))..<max(time + 1, start(ofPeriod: current + 1))
     }
 
+    /// Returns the consecutive number of the local day, week or month that contains `time`, in seconds since 1970.
     private func number(at time: Int, on clock: LocalClock) -> Int {
         let day = (time + Int(clock.offset(at: Int64(time) * 1000) / 1000)) / 86_400
-        // In a `right/` time zone, `gmtime_r` subtracts leap seconds, which would move midnight to the previous day.
+        // Use noon, because in a `right/` zone `gmtime_r` subtracts leap seconds, moving midnight to the previous day.
         var noon = day * 86_400 + 43_200
         var local = tm()
         gmtime_r(&noon, &local)

@@ -2,7 +2,6 @@ import ZooKeeper
 import ZooKeeperLocks
 import _ZooKeeperToolArguments
 
-/// The settings of a run.
 struct RunPlan: Sendable {
     enum Verbosity: Sendable { case silent, normal, verbose }
 
@@ -27,7 +26,6 @@ struct RunPlan: Sendable {
     /// Whether `killAfter` was specified on the command line.
     var isKillAfterExplicit = false
     var ignoresRevocation = false
-    /// The signal that asks the command to exit.
     var stopSignal = StopSignal.defaultSignal
     /// Whether to hold the lock until all processes started by the command have exited.
     var waitsForAll = false
@@ -51,8 +49,7 @@ struct RunPlan: Sendable {
     /// The paths of all locks, starting with the main one.
     var paths: [NodePath] { [path] + otherPaths }
 
-    /// The time limit for connecting to a server. A `--try` run allows just enough time for a second connection
-    /// attempt.
+    /// The time limit for connecting to a server. A `--try` run allows just enough time for a second attempt.
     var connectLimit: Duration {
         guard let timeout else { return .seconds(10) }
         return timeout == .zero ? .seconds(2) : timeout
@@ -77,6 +74,7 @@ struct RunPlan: Sendable {
         _ client: ZooKeeperClient, since start: ContinuousClock.Instant,
         onPosition: @escaping @Sendable (QueuePosition) -> Void
     ) async throws -> Lease {
+        // Subtract the time already spent, but keep at least 1 ms, because zero means to try without waiting.
         let timeout = timeout.map { $0 == .zero ? $0 : max(.milliseconds(1), start + $0 - .now) }
         var options = DistributedLock.Options()
         options.label = label

@@ -37,7 +37,7 @@ struct CloseSessionCommand: AsyncParsableCommand {
                 _ = Zklock.writeOutput("\(path.sanitized) is empty or missing, so there is no session to close\n")
                 return
             }
-            // Connect first, so that wrong settings leave the session to the restarted service.
+            // Connect before emptying the file, so that wrong settings leave the session to the restarted service.
             try await ZooKeeperClient.with(configuration) { client in
                 guard let taken = try Self.takeSession(at: path, waits: false) else {
                     Zklock.printMessage("\(path) is locked, so its process or a fork of it is still running")
@@ -82,7 +82,8 @@ struct CloseSessionCommand: AsyncParsableCommand {
         }
     }
 
-    /// Returns `nil` if the file is locked. Otherwise, it is unlocked again before its session is closed.
+    /// Empties the file and returns its session. The file is unlocked again before the caller closes that session.
+    /// Returns `nil` if another process has locked the file, or `.some(nil)` if it was empty.
     private static func takeSession(at path: String, waits: Bool) throws -> SessionRecord?? {
         try LockedSessionFile.lock(path, isForClient: false, waits: waits).map { try $0.takeSession() }
     }

@@ -26,7 +26,7 @@ extension PermitReserve {
                 var transaction = Transaction()
                 let label = "reserved until zklock change sets \(total - count) permits, or restores \(total)"
                 let node = path.appending(unchecked: name(count - reserve.permits))
-                // The placeholder keeps the reserve visible after a faulty log replay; see `Placeholder`.
+                // Create and delete the name first, or a faulty log replay could hide the reserve; see `Placeholder`.
                 transaction.addPlaceholder(at: node)
                 transaction.create(node, data: Owner.current(label: label).data, acl: acl)
                 // Raise the version, so that only one of several concurrent reservations succeeds.
@@ -41,8 +41,7 @@ extension PermitReserve {
         }
     }
 
-    /// Returns whether every reserve znode still exists. Names are never reused, so if they do, they have existed
-    /// continuously.
+    /// Returns whether every reserve znode still exists. Names are never reused, so each has then existed throughout.
     func exists(at path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Bool {
         for name in names {
             do throws(ZooKeeperError) {

@@ -126,8 +126,7 @@ struct MemoryClient {
         return !operations.allSatisfy { if case .check = $0 { true } else { false } }
     }
 
-    /// Drops the connection and returns the resulting notifications: first the disconnect, then a failure for each
-    /// pending request.
+    /// Drops the connection and returns its notifications: the disconnect, then a failure for each pending request.
     mutating func disconnect() -> [SessionNotification] {
         let wasConnected = isConnected
         connection = nil

@@ -11,7 +11,7 @@ package struct ServerWatches: Hashable, Sendable {
     /// The number of watches of all connections.
     var count: Int { [data, children].flatMap(\.values).reduce(0) { $0 + $1.count } }
 
-    /// Sets or removes the watch of a request that the server has executed.
+    /// Sets or removes the watch of an executed request. If the znode was not `found`, only `exists` sets a watch.
     package mutating func record(_ request: ServerRequest, for connection: ConnectionID, found: Bool) {
         switch request {
         case .get(let path, true) where found: data[path, default: []].insert(connection)
@@ -41,8 +41,7 @@ package struct ServerWatches: Hashable, Sendable {
             return take(&data, path, .dataChanged, change.acl)
         case .deleted:
             let dataEvents = take(&data, path, .deleted, change.acl)
-            // A connection gets a single event for the deletion of a znode, even if it watches both the data and the
-            // children.
+            // A connection gets one event for a znode's deletion, even if it watches both the data and the children.
             let others = take(&children, path, .deleted, change.acl).filter { other in
                 !dataEvents.contains { $0.connection == other.connection }
             }

@@ -60,7 +60,7 @@ struct ServerFiles: Sendable {
 
     /// Returns the last lines of the log, or an empty string if there is none.
     ///
-    /// Only the last of consecutive probes is included, because a failed start logs thousands of them after its cause.
+    /// Of consecutive `srvr` probes it keeps only the last, because a failed start logs thousands after its cause.
     func logTail(lines: Int = 30) -> String {
         guard let bytes = try? Data(contentsOf: URL(filePath: log), options: .alwaysMapped) else { return "" }
         var tail: [String] = []

@@ -104,7 +104,8 @@ struct JobStore: Sendable {
     /// Throws if a znode with this ACL would lock this client out, and so make the job unusable until it is deleted.
     private func checkAccess(toNew node: NodePath, acl: [ACL]) async throws(ZooKeeperError) {
         guard acl != [.open] else { return }
-        // The last check always fails, so the trial changes nothing. Creating the znode reports any other failure.
+        // The set raises the version to 1, so the check always fails and the trial changes nothing. Any failure other
+        // than a denied set or check is left for the real create to report.
         var trial = Transaction()
         let createIndex = trial.count
         trial.create(node, acl: acl)
