@@ -42,12 +42,10 @@ extension ClaimPaths {
     }
 
     /// Returns the operations that claim an item that has no record.
-    ///
-    /// The claim excludes other workers, the record outlasts an unfinished attempt, and the receipt's unique name
-    /// identifies this owner's claim.
     func firstClaim(_ ownerData: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
-        // Placeholders keep the record and the receipt visible after a faulty log replay, which is enough to exclude
-        // other workers. They are used only if every client that may create a child may also delete it.
+        // A placeholder creates and deletes a znode before its real creation, so that a faulty log replay cannot hide
+        // it. Protecting the record and the receipt is enough to exclude other workers. Because of that delete,
+        // placeholders are used only if every client that may create a child may also delete it.
         let mayDelete = acl.allSatisfy { !$0.permissions.contains(.create) || $0.permissions.contains(.delete) }
         func creation(of node: NodePath, _ mode: CreateMode) -> [Transaction.Operation] {
             (mayDelete ? Placeholder.operations(at: node) : []) + [.create(node, data: [], mode: mode, acl: acl)]

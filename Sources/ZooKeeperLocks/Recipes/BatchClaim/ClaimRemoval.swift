@@ -30,9 +30,7 @@ struct ClaimRemoval: Sendable {
     /// The pause before a retry that a server might otherwise reject again immediately.
     private static let retryPause = Duration.milliseconds(100)
 
-    /// Releases items of one session, and makes its shutdown wait for that.
-    ///
-    /// - Parameter done: Called once, when the last removal has finished.
+    /// Releases items of one session, whose shutdown waits for that. Calls `done` once, after the last removal.
     static func start(_ removals: [ClaimRemoval], _ done: @escaping @Sendable () -> Void = {}) {
         guard let session = removals.first?.session else { return done() }
         let endCleanup = session.delayShutdownForCleanup(recordsWork: removals.contains(where: \.cleanly))
@@ -90,8 +88,7 @@ struct ClaimRemoval: Sendable {
             guard claimMayArriveLate else { return removeOrphanedClaim(done) }
             startIfClaimArrives()
             done()
-        // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
-        // claim.
+        // The claim was deleted manually, and another owner may have claimed the item since. Retry without that delete.
         case (.noNode, ClaimPaths.ReleaseIndex.claim): submit(Array(operations[..<ClaimPaths.ReleaseIndex.claim]), done)
         // The record was deleted or changed, so the claim may belong to another owner. Delete only the receipt, after
         // which `submit` deletes the claim if it is still ours.
@@ -140,8 +137,7 @@ extension ClaimRemoval {
         }
         session.submit(.exists(paths.claim, watch: nil), deadline: deadline) { result in
             guard case .success(.stat(let stat)) = result else { return retryOrFinish(result, retry: self) }
-            // Delete only our own claim. Usually an earlier attempt deleted all three znodes, but its response was
-            // lost.
+            // Delete only our own claim. Usually an earlier attempt deleted all three znodes but lost its response.
             guard stat.czxid == token?.rawValue else { return done() }
             // Until our claim has a version that no other claim can have, write to it to raise its version.
             let isDelete = stat.version > lostWrites

@@ -67,11 +67,9 @@ final class ClaimRun: RequestOwner {
 
     var hasEnded: Bool { core.withLock { $0.isFinished } }
 
-    /// Claims the items and returns their batch. After a failure, it waits briefly for the release of those it has
-    /// claimed.
+    /// Claims the items and returns their batch. After a failure, it waits briefly for its claims to be released.
     func run() async -> Outcome {
-        // An enclosing body that has lost its lease must end quickly, so a failed run then stops waiting for its
-        // cleanup.
+        // An enclosing body that has lost its lease must end quickly, so a failed run then does not await its cleanup.
         let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [self] in
             if core.withLock(\.failure) != nil { ending.resolve(()) }
         }
@@ -130,9 +128,8 @@ final class ClaimRun: RequestOwner {
 
     private var forms: [ItemName.Form] { ItemName.Form.allCases.filter { form in items.contains { $0.form == form } } }
 
-    /// Checks the recipe's paths, if its ACL is private.
-    ///
-    /// - Parameter isLast: Whether the claims have their responses. A path that is still missing then has none of them.
+    /// If the recipe's ACL is private, checks that not every client can change its paths, and fails the run otherwise.
+    /// `isLast` means that all claims have their responses. A path that is still missing then holds none, so it passes.
     private func checkPrivacy(isLast: Bool) {
         guard core.withLock({ $0.awaitsPrivacy && !$0.isFinished }) else { return }
         let folders = forms.flatMap { [$0.claims(recipe.path), $0.records(recipe.path)] }
@@ -219,6 +216,8 @@ final class ClaimRun: RequestOwner {
         }
     }
 
+    /// Creates `folder` if it is missing. New containers are retired, which lets the session delete them once they are
+    /// empty, when the run fails or its batch is released. One that is created after the run is retired immediately.
     private func ensureExists(_ folder: NodePath, handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void) {
         let onCreation: @Sendable (CreatedContainer) -> Void = { [self] container in
             let hasEnded = core.withLock { core in
@@ -316,8 +315,7 @@ final class ClaimRun: RequestOwner {
         }
     }
 
-    /// Returns the removal for an item that is no longer needed, or `nil` if the last response shows that it was not
-    /// claimed.
+    /// Returns the removal for an item that is no longer needed, or `nil` if the last response shows it is not ours.
     private func removal(of index: Int, _ claim: ItemClaim, _ step: ItemClaim.Step) -> ClaimRemoval? {
         if case .obtained(let zxid, let attempt, _) = step {
             return removal(of: paths(index), attempt: attempt, zxid: zxid)
@@ -337,8 +335,7 @@ final class ClaimRun: RequestOwner {
             version: Int32(attempt), cleanly: attempt == 1, token: zxid.map { FencingToken(rawValue: $0) })
     }
 
-    /// Fails the run and releases all claimed items. Claims that are still in flight are released when their responses
-    /// arrive.
+    /// Fails the run and releases all claimed items. A claim in flight is released when its response arrives.
     private func end(_ failure: RequestFailure) {
         let removals = core.withLock { core -> [ClaimRemoval]? in
             guard !core.isFinished else { return nil }
@@ -358,8 +355,7 @@ final class ClaimRun: RequestOwner {
         }
     }
 
-    /// Runs `body` after the responses to all earlier requests have arrived. This relies on responses arriving in
-    /// request order.
+    /// Runs `body` once all earlier requests have their responses, which arrive in request order, or after 500 ms.
     private func afterPendingResponses(_ body: @escaping @Sendable () -> Void) {
         session.submit(.exists(recipe.path, watch: nil), deadline: .firm(after: .milliseconds(500))) { _ in body() }
     }

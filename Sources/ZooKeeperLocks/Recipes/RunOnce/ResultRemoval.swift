@@ -97,8 +97,7 @@ struct ResultRemoval: Sendable {
             if let denial = firstDenial.current { throw denial }
             return count
         }
-        // Without a count, the body has not run: the quota is full, and the parent is missing or another removal may be
-        // running.
+        // `nil` means that the quota is full and either the parent is missing or another removal may be running.
         return removedCount ?? 0
     }
 
@@ -108,8 +107,7 @@ struct ResultRemoval: Sendable {
         let paths = names.map { parent.appending(unchecked: $0) }
         var old = try await inspect(paths, fence) { path async throws(ZooKeeperError) -> Candidate? in
             var stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
-            // A call that never joined its queue leaves no result, but can leave an unused lock, whose age then counts
-            // instead.
+            // A call that never joined its queue leaves no result, but can leave an unused lock. Use that lock's age.
             if stat == nil { stat = try await unusedLock(under: path) }
             // It can also leave an empty path, which only the servers can tell from an application's znode.
             if stat == nil { try await leaveToServersIfUnused(path, createdBy: cutoff) }
@@ -140,7 +138,7 @@ struct ResultRemoval: Sendable {
         _ = try? await client.direct.commit(transaction)
     }
 
-    /// Returns the lock's path if it has never had a contender, in which case the servers do not delete it.
+    /// Returns the lock's `Stat` if it has never had a contender, in which case the servers do not delete it.
     private func unusedLock(under path: NodePath) async throws(ZooKeeperError) -> Stat? {
         try await client.exists(path.appending(unchecked: RunOnce.lockName)).flatMap { $0.cversion == 0 ? $0 : nil }
     }
@@ -157,7 +155,7 @@ struct ResultRemoval: Sendable {
             deletion = Deletion(operations: [(result, stat.version)], hasResult: true)
         }
         guard let folder = try await blankStat(of: path) else { return nil }
-        // A kept path is removed like one that the application has created itself.
+        // A keeper is an empty child that keeps the servers from deleting a container. It does not prevent a removal.
         let keeper = path.appending(unchecked: KeeperChild.name)
         if deletion.hasResult, folder.numChildren > 1, let stat = try await client.exists(keeper) {
             deletion.operations.append((keeper, stat.version))

@@ -8,8 +8,9 @@ extension RunOnce {
         case mayCompute(replacing: RunOnceSnapshot)
     }
 
-    /// Looks for a result that a previous holder has stored. If there is none, checks that the quota and the ACL will let
-    /// the body's end be recorded: by a write of the fingerprint, or by a dry run of the marker, a record without a value.
+    /// Looks for a result that a previous holder has stored. If there is none, checks that the quota and the ACL will
+    /// let the body's end be recorded. A call with a fingerprint checks by storing it. Any other makes a dry run of
+    /// writing the *marker*, the `.finished` record that stands in for a result that cannot be stored.
     func prepare(_ call: Call, _ plan: CallPlan, _ lease: Lease) async throws -> Preparation {
         if let bytes = call.localResult { return .hasResult(bytes) }
         // A call that does not wait for other processes still needs some time for the responses of the servers.
@@ -59,12 +60,12 @@ extension RunOnce {
     /// Tries the write of the marker without executing it, so that a body does not start unless the quota and the ACL
     /// allow its end to be recorded.
     ///
-    /// - Returns: `false` if `snapshot` is out of date.
+    /// - Returns: `false` if `snapshot` is out of date or the lease's znode is missing.
     private func tryMarker(replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(ZooKeeperError) -> Bool {
         let marker = makeRecord(.finished, run: RandomUUID.next())
         var trial = transaction(storing: marker, replacing: snapshot, lease, usesPlaceholder: false)
         let failingIndex = trial.operations.count
-        // A transaction that fails changes nothing, and so wakes no waiter.
+        // This check always fails, so nothing changes and no waiter wakes. Reaching it shows the write would work.
         trial.check(result, version: .max)
         do {
             _ = try await client.direct.commit(trial)

@@ -60,7 +60,7 @@ struct RunOnceRecord: Hashable, Sendable {
         case "value": kind = .value(Array(data[(end + 1)...]))
         case nil: kind = .finished
         case "failure": kind = .failure(header.failure ?? "")
-        // Two later kinds are stored as an invalidation with an extra field, which earlier releases ignore.
+        // `superseded` and `started` are stored as an invalidation with an extra field, which earlier releases ignore.
         case "invalidated":
             if let basis = header.basis {
                 kind = .superseded(Array(data[(end + 1)...]), basis: basis)

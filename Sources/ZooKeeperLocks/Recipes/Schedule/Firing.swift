@@ -111,8 +111,7 @@ package struct Firing: Hashable, Sendable {
         return hasSameTimes ? .otherZone(schedule: other, start: start) : nil
     }
 
-    /// Returns why this start by an external scheduler must not run the job, or `nil` if the job's state has nothing
-    /// against it.
+    /// Returns why this start by an external scheduler must not run the job, or `nil` if the job's state allows it.
     ///
     /// The job may have been run with another schedule, so any attempt whose time is in this period belongs to it.
     private func verdict(in state: JobState, lock: LockState) -> Verdict? {

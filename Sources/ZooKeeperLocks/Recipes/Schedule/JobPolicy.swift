@@ -172,8 +172,7 @@ struct JobPolicy: Sendable {
 
     // MARK: Retries
 
-    /// Returns when this instance may retry a failed attempt. The time is chosen once, so that later reads do not
-    /// postpone it.
+    /// Returns when this instance may retry a failed attempt. It is chosen once, so later reads do not postpone it.
     private mutating func retryTime(after attempt: JobRecord, in period: JobPeriod, activeSince: Int64, at now: Int64)
         -> Int64
     {

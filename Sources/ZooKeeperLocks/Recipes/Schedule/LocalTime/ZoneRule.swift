@@ -38,6 +38,7 @@ struct ZoneRule: Sendable {
         summer = (offsets.dropFirst().first ?? standard + 3600, start, end)
     }
 
+    /// Returns the offset in seconds east of UTC, as set by the latest change at or before `time`.
     func offset(at time: Int64) -> Int {
         guard let summer else { return standardOffset }
         let secondsPerYear: Int64 = 31_556_952
@@ -78,7 +79,7 @@ struct ZoneRule: Sendable {
         return years * 365 + years / 4 - years / 100 + years / 400 + (months * 153 + 2) / 5 - daysUntil1970
     }
 
-    /// Parses a day with an optional time, such as `M10.5.0/3`, `J60` or `59`.
+    /// Parses a day with an optional time, such as `M10.5.0/3`, `J60` or `59`. The time defaults to 02:00.
     private static func change(_ text: Substring) -> Change? {
         let parts = text.split(separator: "/")
         let numbers = parts.first?.split { !$0.isNumber }.compactMap { Int16($0) }.map(Int.init) ?? []

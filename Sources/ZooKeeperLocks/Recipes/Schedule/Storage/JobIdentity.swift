@@ -20,9 +20,9 @@ package struct JobIdentity: Hashable, Sendable, Codable {
 
     /// Returns the identity in `attempt` if that ran another command than this one, which `runner` would run.
     func otherCommand(in attempt: JobRecord, for runner: Owner) -> JobIdentity? {
-        // An application and a command may share a job.
+        // An application, whose attempts have no checksum to compare, may share a job with a command.
         guard let other = attempt.job, other.checksum != nil else { return nil }
-        // A label that has just been added takes effect in the current period.
+        // A label replaces the checksum. An attempt without one matches, so adding a label takes effect immediately.
         let hasOtherLabel = other.isLabelled == true && attempt.owner.label != runner.label
         let differs = isLabelled == true ? hasOtherLabel : other.checksum != checksum
         // One job can have other arguments and another label on each machine.

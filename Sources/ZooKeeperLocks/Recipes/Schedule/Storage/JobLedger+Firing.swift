@@ -65,9 +65,8 @@ extension JobLedger {
                 let owner = Owner.current(label: user.isEmpty ? nil : user.prefix(scalars: 256))
                 return JobRequest(number: JobRequest.runnersOwnNumber, owner: owner, scheduled: start, isDetached: true)
             }
-            // The timetable shows other processes the schedule and its next period. Do not replace it if an application
-            // is still running the job, or if this run repeats an earlier period than the one that the timetable
-            // follows.
+            // The timetable shows other processes the schedule and its next period. Keep it if an application is still
+            // running the job, or if this run repeats an earlier period than the one that the timetable follows.
             let keepsStoredTimetable = state.control.value?.timetable.map { stored in
                 let hasRunningApplication = !stored.isExternal && (stored.due ?? 0) > now
                 let repeatsEarlierPeriod = request != nil && (stored.next ?? 0) > end
