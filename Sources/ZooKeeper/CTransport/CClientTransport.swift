@@ -13,7 +13,6 @@ import _ZooKeeperMutex
 final class CClientTransport: NetworkTransport {
     struct Handle {
         var pointer: OpaquePointer?
-        /// The session that receives the events.
         var session: Session?
         /// Whether the transport is closing and rejects further requests.
         var isClosing = false

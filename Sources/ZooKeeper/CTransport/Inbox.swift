@@ -28,8 +28,7 @@ final class Inbox: @unchecked Sendable {
         var pendingCount = 0
         /// The number of connections so far.
         var connections: UInt32 = 0
-        /// Whether the session has reconnected, and the packets that start the new connection may still be
-        /// in flight.
+        /// Whether the session has reconnected, and the packets that start the new connection may still be in flight.
         var mayBeRestoringState = false
     }
 
@@ -79,8 +78,7 @@ final class Inbox: @unchecked Sendable {
             updateState(event)
             return content.pointee.events.append(event)
         }
-        // The C client's own threads do not hold the lock that protects `content`, so the event loop moves the event
-        // there.
+        // The C client's own threads do not hold the lock of `content`, so the event loop moves the event there.
         let isFirst = mailbox.withLock { [event = consume event] mailbox in
             mailbox.append(event)
             return mailbox.count == 1

@@ -51,8 +51,7 @@ final class SocketLoan: Sendable {
         change.open()
     }
 
-    /// Replaces the C client's call of `socket`, so that it uses a connection that the transport has opened and
-    /// offered.
+    /// Replaces the C client's call of `socket`, so that it uses the connection that the transport has offered.
     ///
     /// - Returns: The offered socket, or -1, which makes the C client fail all of its pending requests.
     func borrow(for inbox: Inbox) -> Int32 {

@@ -32,7 +32,7 @@ enum SystemCalls {
         }
     }
 
-    /// Redirects the calls that `library` makes to the replacements.
+    /// Redirects `library`'s calls to the replacements. Only the threaded build needs those for pipes and threads.
     static func redirect(in library: SharedLibrary, isThreaded: Bool) throws(SharedLibrary.LoadError) {
         try close.redirect(in: library)
         try socket.redirect(in: library)

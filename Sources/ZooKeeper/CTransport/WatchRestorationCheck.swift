@@ -38,6 +38,7 @@ struct WatchRestorationCheck: Sendable {
         let status = header.integer(at: 16)
         remainingCount = max(0, Int(header.integer(at: 0)) - lengthInHeader)
         header = []
+        // The first packet is the response to the handshake, which has no request number or status.
         if exchange(&isHandshake, with: false) { return }
         switch number {
         case Self.eventNumber, Self.credentialNumber: break

@@ -1,5 +1,4 @@
-/// A cursor that follows changes to data on the servers. It reads the data, waits until the data may have changed, and
-/// reads it again.
+/// Follows changes to data on the servers: it reads the data, waits until that may have changed, and reads it again.
 ///
 /// Each read sets a one-shot watch in the same request, so no change is missed. The cursor survives lost connections
 /// and expired sessions. In a new session it reads again immediately, because watches end with their session.

@@ -10,7 +10,7 @@ extension Request {
     package var validationError: ZooKeeperError? { validationError(prefixLength: 0) }
 
     /// Returns the error that makes this request invalid, or `nil` if it is valid. Call this before passing the request
-    /// to the C client. Paths are not checked here, because `NodePath` validates them on creation.
+    /// to a transport. The syntax of paths is not checked here, because `NodePath` validates it on creation.
     ///
     /// - Parameter prefixLength: The number of bytes that the chroot adds to each path.
     package func validationError(prefixLength: @autoclosure () -> Int) -> ZooKeeperError? {
@@ -67,8 +67,7 @@ extension Request {
         }
     }
 
-    /// The root needs the full validation, because it cannot be deleted, or be created as a sequential znode in
-    /// a chroot.
+    /// The root needs the full validation: it cannot be deleted, or created as a sequential znode in a chroot.
     @inline(__always) private static func isBelowRoot(_ path: NodePath) -> Bool { path.string.utf8.count > 1 }
 
     private static func validationError(_ operation: Transaction.Operation, prefixLength: Int) -> ZooKeeperError? {

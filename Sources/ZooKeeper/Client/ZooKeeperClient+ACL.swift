@@ -66,8 +66,7 @@ extension ZooKeeperClient {
 
     /// Records a credential that `session` accepted, so that all later sessions present it.
     ///
-    /// Fails if the session has ended, because the next session may already be open and the credential must still be
-    /// sent on it.
+    /// Fails if the session has ended, because the next one may already be open and must still receive the credential.
     private func remember(_ credential: Credential, acceptedIn session: Session) -> Result<Void, RequestFailure> {
         keeper.withCredentials { credentials in
             if case .ended(let code) = session.connectionStatus {

@@ -98,8 +98,7 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Reads a znode to determine the outcome of a write whose response was lost. Returns `nil` if the znode does not
-    /// exist.
+    /// Reads a znode to determine the outcome of a write whose response was lost. Returns `nil` if it does not exist.
     ///
     /// The read shows the write if it has been executed. If not, a stalled server may still forward it later.
     ///

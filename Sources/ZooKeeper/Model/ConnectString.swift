@@ -12,11 +12,9 @@ struct ConnectString: Hashable, Sendable {
     /// The znode that this client sees as `/`.
     var chroot: NodePath
 
-    /// Parses `text` more strictly than the C client, which accepts port 99999 and waits indefinitely if the string is
-    /// just `/`.
+    /// Parses `text` more strictly than the C client, which accepts port 99999 and waits indefinitely on a lone `/`.
     ///
-    /// Empty items and spaces around items are ignored. An IPv6 address is written as `[address]:port`. The port
-    /// defaults to 2181.
+    /// Ignores empty items and spaces around items. IPv6 uses the form `[address]:port`. The default port is 2181.
     ///
     /// - Throws: ``ZooKeeperError/Code/invalidConnectString``.
     init(_ text: String) throws(ZooKeeperError) {

@@ -33,7 +33,7 @@ extension NodePath {
         return nil
     }
 
-    /// The prefix of the name of an ACL's anchor, which a number follows. No key has such a name.
+    /// The name prefix of an *anchor*, a znode that keeps an ACL in use. A number follows. No key has such a name.
     package static let anchorPrefix: String = "%acl-"
 
     /// Returns whether the path is that of an anchor which the client creates in `/zookeeper`.

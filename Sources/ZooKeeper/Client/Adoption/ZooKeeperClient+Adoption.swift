@@ -1,6 +1,6 @@
-/// Creates a znode, or adopts it if a lock has created it first; see ``MarkedZnode``.
+/// Creates a znode, or *adopts* it for the application if a lock has created it first; see ``MarkedZnode``. The *mark*
+/// is the data that identifies a lock's znode, and a *keeper* is a child that keeps the servers from deleting it.
 extension ZooKeeperClient {
-    /// Who has created a znode.
     enum Origin {
         case missing
         /// An application has created or adopted the znode, or this client may not read it.
@@ -15,7 +15,7 @@ extension ZooKeeperClient {
         _ path: NodePath, data: [UInt8], mode: CreateMode, acl: [ACL], expectsZnode: Bool, mayRepeat: Bool = false
     ) async throws(ZooKeeperError) -> (path: NodePath, stat: Stat) {
         let request = Request.create(path, data: data, mode: mode, acl: acl)
-        // A container without contents is what a lock creates too.
+        // An empty container with an open ACL is what a lock creates too, so such a call has nothing to adopt.
         let isLikeRecipes = mode == .container && data.isEmpty && acl == .sharedOpen
         let mayAdopt = !mode.isSequential && !isLikeRecipes
         while true {
@@ -102,7 +102,7 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Gives a znode the ACL of the call that has just adopted it. If that fails, undoes the adoption.
+    /// Gives a newly adopted znode the ACL of the adopting call. If that fails, restores `mark` and deletes any keeper.
     ///
     /// The default ACL is never applied, so that a call which does not mention one cannot make a private lock public.
     func apply(
@@ -114,6 +114,7 @@ extension ZooKeeperClient {
         } catch  where error.code == .badVersion {
             // An earlier attempt has succeeded, or another call has set an ACL since the adoption.
         } catch {
+            // A repeated request is denied if its first attempt has succeeded and revoked our `admin` permission.
             if error.code == .notAuthorized, let stored = try? await self.acl(of: path).acl, acl.mayBe(stored) {
                 return
             }
@@ -124,8 +125,8 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Throws if the ACL would close an open path while other sessions are in its queue. One without a login could not
-    /// delete its znode afterwards, and would keep the lock until its session ended.
+    /// Throws if `acl` would revoke the public `delete` permission while other sessions are in the queue. A contender
+    /// without a login could not delete its znode afterwards, and would keep the lock until its session ended.
     func checkContenders(of path: NodePath, before acl: [ACL]) async throws(ZooKeeperError) {
         guard !acl.publicPermissions.contains(.delete),
             try await self.acl(of: path).acl.publicPermissions.contains(.delete)

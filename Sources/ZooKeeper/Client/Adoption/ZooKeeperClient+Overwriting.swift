@@ -23,7 +23,8 @@ extension ZooKeeperClient {
         }
         if let error = request.validationError(prefixLength: keeper.directory.prefixLength) { throw error }
         return try await Self.withDeadline(requestDeadline.due.instant) { () async throws(ZooKeeperError) in
-            // After a lost response, only the version shows that a znode had a mark, and a retry would change it.
+            // After an earlier write has lost its response, only the version may reveal a mark. Wait for that check,
+            // because this write changes the version.
             for check in earlier { _ = await check.valueUnlessCancelled() }
             for large in overwrites.filter(\.isLarge) {
                 if case .recipe = try await origin(of: large.path) { continue }
@@ -93,7 +94,8 @@ extension ZooKeeperClient {
         return outcome
     }
 
-    /// - Parameter written: The znode's `Stat` after the write, or `nil` if the outcome of that is unknown.
+    /// Keeps the znode if it had a mark or, when the `finding` is unknown, if its `Stat` suggests one. `written` is the
+    /// `Stat` after the write, or `nil` if no reply has provided it, in which case this method reads it.
     private func keep(
         _ path: NodePath, _ finding: Overwrite.Finding, written: Stat?, acl: [ACL]
     ) async throws(ZooKeeperError) {
@@ -121,6 +123,7 @@ extension ZooKeeperClient {
         try await checkSurvival(of: path, written)
     }
 
+    /// Gives an overwritten znode a keeper unless it has one, and then `acl` unless an application may have created it.
     private func adopt(overwritten znode: MarkedZnode, _ written: Stat, acl: [ACL]) async throws(ZooKeeperError) {
         let path = znode.path
         let acl = znode.mayBeApplications ? .sharedOpen : acl

@@ -3,6 +3,7 @@ extension ZooKeeperClient {
     /// Limits the repetitions if other clients keep changing the znodes.
     private static let maximumAdaptations: Int = 8
 
+    /// Commits the operations, and retries with replacements for those that fail only because of a lock's znodes.
     func commitAdopting(_ operations: [Transaction.Operation]) async throws(ZooKeeperError) -> [Transaction.Result] {
         var transaction = AdaptedTransaction(operations)
         var adaptations = 0
@@ -66,7 +67,7 @@ extension ZooKeeperClient {
         return znode.adoption(storing: data, mode: mode)
     }
 
-    /// Deletes a znode, together with its keeper if that is its only child.
+    /// Deletes a znode, together with its ``KeeperChild`` if that is its only child.
     func deleteWithKeeper(_ path: NodePath, version: Int32?) async throws(ZooKeeperError) {
         do throws(ZooKeeperError) {
             return try await direct.delete(path, version: version)

@@ -128,8 +128,7 @@ final class ServerDirectory: Sendable {
         }
     }
 
-    /// Uses the members in the ensemble's dynamic configuration, in addition to the servers that the application has
-    /// listed.
+    /// Uses the members in the ensemble's dynamic configuration, in addition to the application's list of servers.
     ///
     /// - Parameter update: Identifies the list that was in effect when the read of `members` began.
     private func useMembers(_ members: [ConnectString.Server], unlessUpdatedAfter update: UInt64) {

@@ -137,8 +137,7 @@ final class SessionKeeper: Sendable {
         status.lifecycle.withLock { body(&$0.credentials) }
     }
 
-    /// Starts closing the client, without waiting. ``finished`` resolves once its sessions and background work have
-    /// ended.
+    /// Starts closing the client. ``finished`` resolves later, once its sessions and background work have ended.
     func close() {
         let isFirstClose = broadcast.publish(.closed)
         guard isFirstClose else { return }

@@ -111,8 +111,7 @@ struct SessionLifecycle<Handle: Sendable, Waiter: Sendable>: Sendable {
 
     // MARK: Events
 
-    /// Returns the actions for an event. Events of an earlier attempt are ignored, because its session has been
-    /// replaced.
+    /// Returns the actions for an event, or none if it belongs to an earlier attempt, whose session has been replaced.
     mutating func handle(_ event: Event, of attempt: Int) -> [Action] {
         if case .closed = phase { return [] }
         guard attempt == self.attempt else { return [] }

@@ -138,8 +138,7 @@ package final class BodyCancellations: Sendable {
                 waitingCount: state.queue.count, interval: .now - start, delay: .now - state.queuedSince)
             if !state.queue.isEmpty { scheduleCheck(after: checkInterval, &state) }
         }
-        // Starting thousands of threads here would delay the deadlines of other sessions, so the first starts
-        // the others.
+        // Starting thousands of threads here would delay other sessions' deadlines, so the first starts the rest.
         _ = startWantedThread(startsOthers: true)
     }
 

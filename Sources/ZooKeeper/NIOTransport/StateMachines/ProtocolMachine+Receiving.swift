@@ -1,7 +1,6 @@
 #if NIOTransport
 import NIOCore
 
-/// Handles the packets from a server.
 extension ProtocolMachine {
     /// Handles bytes from the server. After a failure, close the connection and call ``connectionLost()``.
     mutating func receive(_ bytes: ByteBuffer, at now: Uptime) throws(ConnectionFailure) {

@@ -90,7 +90,7 @@ extension Session {
         anchor(acl, for: path, waiter: waiter)
     }
 
-    /// Anchors the ACL of each znode that a transaction creates, one after another.
+    /// Anchors the ACL of each persistent znode that a transaction creates, in order, and stops at the first failure.
     package func anchor(
         creationsIn operations: ArraySlice<Transaction.Operation>, deadline: RequestDeadline,
         completion: @escaping @Sendable (RequestFailure?) -> Void
@@ -114,6 +114,7 @@ extension Session {
             warnAboutAnchor(for: path, "the session uses more than \(ACLAnchors.maximumACLs) ACLs")
             waiter?.completion(nil)
         case .needsSearch(let key):
+            // The observer ignores all events. It only makes a graceful shutdown wait for the search.
             let (observer, _) = observe(delaysShutdown: true) { _ in }
             let search = AnchorSearch(
                 acl: acl, path: path, hasChroot: prefixLength > 0, probeNumber: .random(in: 0 ... .max))

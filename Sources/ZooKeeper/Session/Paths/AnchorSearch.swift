@@ -112,6 +112,7 @@ package struct AnchorSearch: Sendable {
         phase = hasChroot && folder == .root ? .readingChroot(stored: stored) : .reading(stored: stored)
     }
 
+    /// Moves to the next folder and returns `nil`, or returns the outcome if no other folder can help.
     private mutating func leaveFolder(after failure: RequestFailure) -> Outcome? {
         if [.invalidACL, .tooManyEphemeralNodes].contains(failure.code) { return .postponed }
         if ![.notAuthorized, .noNode].contains(failure.code) { rejection = failure.code }

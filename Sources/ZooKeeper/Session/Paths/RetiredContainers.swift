@@ -1,4 +1,3 @@
-/// A container that this client has created.
 package struct CreatedContainer: Hashable, Sendable {
     package let path: NodePath
     /// Distinguishes the container from a later znode at the same path.
@@ -53,8 +52,8 @@ struct RetiredContainers: Sendable {
 
     /// Returns a transaction that deletes a container, unless it has had another child since it had this `Stat`.
     ///
-    /// By then, an application may have created its own znode at the same path, whose version is also 0. The next
-    /// sequence number shows the difference, because every container has had a child.
+    /// By then, an application may have created its own znode at the same path, whose version is also 0. Every
+    /// container has had a child, so the transaction tells them apart by the number that a new sequential child gets.
     private static func deletion(of path: NodePath, _ stat: Stat) -> Request {
         // A server reports twice the number of creations, less the remaining children.
         let number = String(UInt32(bitPattern: stat.cversion &+ stat.numChildren) / 2)

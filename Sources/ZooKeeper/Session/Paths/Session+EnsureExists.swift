@@ -50,6 +50,7 @@ extension Session {
                     finish($0.failure)
                 }
             }
+            // A `Placeholder` keeps the new znode listed after a log replay. It is safe only within a recipe's path.
             if !isTopmostWithACL { sendPlaceholder(at: path, deadline: deadline) }
             createContainer(path, data: data, acl: acl, deadline: deadline) { result in
                 if case .success(let container) = result { onCreation(container) }
@@ -58,7 +59,7 @@ extension Session {
         }
     }
 
-    /// Checks the ACL of a new path, and then gives it an anchor.
+    /// Checks the ACL of a new path, and then ensures that a lasting znode has that ACL too; see ``ACLAnchors``.
     private func prepareCreation(
         of path: NodePath, acl: [ACL], deadline: RequestDeadline,
         handler: @escaping @Sendable (RequestFailure?) -> Void
