@@ -57,6 +57,7 @@ extension SimulationTests {
                     (setting.deletions, setting.pathRemovals) = (random.below(4), random.below(6))
                     if random.chance(70) { (setting.breaks, setting.expiries) = (random.below(12), random.below(2)) }
                     setting.hasLateWrites = random.chance(30)
+                    setting.plainLocks = random.chance(50) ? 6 : 0
                 }
                 if self == .alone {
                     setting.clients = 1 + random.below(2)

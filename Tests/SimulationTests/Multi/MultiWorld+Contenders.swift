@@ -83,7 +83,8 @@ enum MultiEvent {
 }
 
 extension MultiWorld {
-    var policy: QueuePolicy { QueuePolicy(claim: .exclusive, pathIsTemporary: setting.hasKeys) }
+    func usesKeys(_ number: Int) -> Bool { setting.hasKeys && number < contenders.count - setting.plainLocks }
+    func policy(of number: Int) -> QueuePolicy { QueuePolicy(claim: .exclusive, pathIsTemporary: usesKeys(number)) }
 
     // MARK: Rounds
 
@@ -105,10 +106,10 @@ extension MultiWorld {
             isGroup
             ? .multi(
                 MultiLockMachine(
-                    count: paths.count, onlyIfAvailable: contender.onlyIfAvailable, policy: policy,
+                    count: paths.count, onlyIfAvailable: contender.onlyIfAvailable, policy: policy(of: number),
                     injectedBugs: setting.injectedBugs)
             )
-            : .queue(QueueMachine(onlyIfAvailable: false, policy: policy))
+            : .queue(QueueMachine(onlyIfAvailable: false, policy: policy(of: number)))
         let actor = MultiAttempt(
             number: actors.count, contender: number, client: contender.client, paths: paths, machine: machine)
         actors.append(actor)
@@ -198,7 +199,7 @@ extension MultiWorld {
     private mutating func perform(_ action: QueueMachine.Action, _ actor: Int, in queue: Int?) {
         if case .queue(let machine) = actors[actor].machine {
             if setting.groupWindow != nil, submitWrite(action, of: machine, actor) { return }
-            if case .send(.create) = action, setting.hasKeys {
+            if case .send(.create) = action, machine.policy.pathIsTemporary {
                 createPaths(ifAhead: QueueAccess.entry(of: machine), actor)
             }
         }
@@ -228,7 +229,8 @@ extension MultiWorld {
         case .create(let prefix):
             guard case .multi(let machine) = actors[actor].machine else { return }
             let access = QueueAccess.entry(
-                ofSeveralQueuesWith: policy, arePathsPinned: false, expectsEmptyQueues: machine.expectsEmptyQueue)
+                ofSeveralQueuesWith: machine.policy, arePathsPinned: false,
+                expectsEmptyQueues: machine.expectsEmptyQueue)
             createPaths(ifAhead: access, actor)
             send(actor, .ofGroup(.create(prefix: prefix, createsPaths: access.createsPath)))
         case .list(let step): for queue in paths.indices { send(actor, .ofGroup(.list(step: step, queue: queue))) }
@@ -298,7 +300,7 @@ extension MultiWorld {
     private mutating func ended(_ actor: Int) {
         actors[actor].hasEnded = true
         actors[actor].pauses = []
-        for path in actors[actor].paths where setting.hasKeys && actors[actor].key == nil {
+        for path in actors[actor].paths where usesKeys(actors[actor].contender) && actors[actor].key == nil {
             send(actor, .deletePath(path))
         }
         leaveKey(actor)

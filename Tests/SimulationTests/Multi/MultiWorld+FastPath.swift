@@ -17,7 +17,8 @@ extension MultiWorld {
         let (client, paths) = (actors[actor].client, actors[actor].paths)
         if setting.groupWindow != nil, case .queue = actors[actor].machine {
             // Only an entry that expects an empty queue can join a group.
-            return setting.hasKeys ? clients[client].keys.expectsMissingPath(paths[0]) : actor % 5 != 0
+            return usesKeys(actors[actor].contender)
+                ? clients[client].keys.expectsMissingPath(paths[0]) : actor % 5 != 0
         }
         guard setting.fastPath != nil else { return false }
         guard paths.allSatisfy({ clients[client].fastPaths[$0]?.isLikelyEmpty ?? false }) else { return false }

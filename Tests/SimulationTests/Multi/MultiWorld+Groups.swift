@@ -96,7 +96,7 @@ extension MultiWorld {
             return post(writer.actor, .queue(.deleted(name: node.nameString, result.map { _ in })), of: writer.entry)
         }
         var isFirst = false
-        let finding = QueueAccess.finding(in: result, of: writer.access, policy)
+        let finding = QueueAccess.finding(in: result, of: writer.access, policy(of: actors[writer.actor].contender))
         switch finding {
         case .createdPath:
             isFirst = true
@@ -117,7 +117,7 @@ extension MultiWorld {
 
     /// Returns whether this is the attempt's first entry in its session, and the key's path is expected to exist.
     private mutating func joinKey(_ actor: Int) -> Bool {
-        guard setting.hasKeys, actors[actor].key == nil else { return false }
+        guard usesKeys(actors[actor].contender), actors[actor].key == nil else { return false }
         let (id, expectsPath) = clients[actors[actor].client].keys.join(actors[actor].paths[0])
         actors[actor].key = id
         return expectsPath
@@ -168,7 +168,8 @@ extension MultiWorld {
     mutating func checkKeysAtEnd() {
         guard setting.hasKeys, setting.groupWindow != nil else { return }
         let hasKeptConnections = lastConnection == setting.clients
-        for path in Set(actors.flatMap(\.paths)) {
+        let plainPaths = contenders.suffix(setting.plainLocks).flatMap(\.paths)
+        for path in Set(actors.flatMap(\.paths)).subtracting(plainPaths) {
             if clients.contains(where: { $0.keys.isInUse(path) }) {
                 report(.leftover, "\(path) is still in a key table")
             }

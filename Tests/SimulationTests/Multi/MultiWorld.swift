@@ -28,6 +28,8 @@ struct MultiWorld {
         var hasLateWrites = false
         /// Whether the locks are keys, whose paths the clients create with each entry and delete after it.
         var hasKeys = false
+        /// The number of single-lock contenders that use a plain lock even so, which can share a transaction with keys.
+        var plainLocks = 0
         /// If set, single locks share transactions once this many writes are in flight, and their keys use a ``KeyTable``.
         var groupWindow: Int?
         var groupBugs = InjectedGroupBugs.none
