@@ -133,7 +133,7 @@ extension Guardian {
     /// children only strays can remain, which another PID namespace has adopted; see ``CommandProcesses``.
     mutating func hasDescendants() -> Bool {
         // The signal monitor is also a child. Once it is the only one left, `takeTerminalBack` stops it.
-        if let witness = signalMonitor?.pid, status != nil, Descendants.visible.allSatisfy({ $0.pid == witness }) {
+        if let monitor = signalMonitor?.pid, status != nil, Descendants.visible.allSatisfy({ $0.pid == monitor }) {
             takeTerminalBack()
         }
         var information = siginfo_t()

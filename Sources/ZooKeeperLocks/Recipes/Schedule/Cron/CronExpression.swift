@@ -82,7 +82,7 @@ package struct CronExpression: Hashable, Sendable {
         }
     }
 
-    /// Removes and returns the time zone, from a `CRON_TZ=` or `TZ=` prefix, or, if installed, after the fields.
+    /// Removes and returns the time zone: that of a `CRON_TZ=` or `TZ=` prefix, or an installed one after the fields.
     private static func removeZone(from words: inout [Substring]) -> String? {
         if let prefix = ["CRON_TZ=", "TZ="].first(where: { words.first?.hasPrefix($0) == true }) {
             let name = String(words.removeFirst().dropFirst(prefix.count).filter { !"\"'".contains($0) })

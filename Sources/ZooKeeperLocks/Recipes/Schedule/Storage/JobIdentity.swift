@@ -22,7 +22,7 @@ package struct JobIdentity: Hashable, Sendable, Codable {
     func otherCommand(in attempt: JobRecord, for runner: Owner) -> JobIdentity? {
         // An application, whose attempts have no checksum to compare, may share a job with a command.
         guard let other = attempt.job, other.checksum != nil else { return nil }
-        // A label replaces the checksum. An attempt without one matches, so adding a label takes effect immediately.
+        // A label replaces the checksum. An unlabelled attempt matches any label, so a new one applies immediately.
         let hasOtherLabel = other.isLabelled == true && attempt.owner.label != runner.label
         let differs = isLabelled == true ? hasOtherLabel : other.checksum != checksum
         // One job can have other arguments and another label on each machine.
