@@ -87,14 +87,14 @@ def _lock_set(kind: str, title: str) -> Row:
     def request(locks: int) -> Message:
         return {"workload": "sets", "locks": locks, "cycles": 40, "recipe": {"kind": kind, "timeout_seconds": 60}}
 
-    return Row(kind, title, "lock", (4, 40), request, ("curator",), units=lambda locks: 40 * locks)
+    return Row(kind, title, "lock", (4, 40), request, ("earlier", "curator"), units=lambda locks: 40 * locks)
 
 
 def _once(name: str, title: str, is_cached: bool) -> Row:
     def request(tasks: int) -> Message:
         return {"workload": "once", "tasks": tasks, "cycles": _cycles(tasks), "is_cached": is_cached}
 
-    return Row(name, title, "call", (1, TASKS), request, ("postgresql",), units=_calls, rounds=(5, 3))
+    return Row(name, title, "call", (1, TASKS), request, ("earlier", "postgresql"), units=_calls, rounds=(5, 3))
 
 
 def _znodes(operation: str) -> Row:
@@ -125,6 +125,10 @@ ALL = [
     ),
     Row("handover", "Lock: handover", "handover", (100, 1_000), _chain, _LOCK_PEERS, figure=_handover, rounds=(15, 3)),
     Row("keys", "Keyed lock: new keys", "call", (1, TASKS), keys, _LOCK_PEERS, rounds=(9, 9)),
+    Row(
+        "reused-keys", "Keyed lock: reused keys", "call", (1, TASKS), lambda tasks: {**keys(tasks), "reuses_keys": True},
+        ("earlier", "curator", "etcd"), rounds=(9, 9),
+    ),
     _lock_set("multi", "Multi-lock"),
     _lock_set("keyed", "Key array"),
     _lock_set("striped", "Striped lock"),

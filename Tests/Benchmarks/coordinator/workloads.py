@@ -105,7 +105,7 @@ def key_name(request, task, cycle):
     step = task + cycle
     if request["hot_keys"] and step % request["hot_interval"] == 0:
         return f"hot-{step // request['hot_interval'] % request['hot_keys']}"
-    return f"key-{task * request['cycles'] + cycle}"
+    return f"key-{task * request['cycles'] + (0 if request.get('reuses_keys') else cycle)}"
 
 
 def _keys(name, title, tasks, cycles, hot_keys=0):

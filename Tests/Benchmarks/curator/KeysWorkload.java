@@ -21,6 +21,7 @@ final class KeysWorkload {
         int cycles = request.path("cycles").asInt(100);
         int hotKeys = request.path("hot_keys").asInt(0);
         int interval = request.path("hot_interval").asInt(10);
+        boolean reusesKeys = request.path("reuses_keys").asBoolean(false);
         String parent = request.path("path").asText();
         CuratorFramework session = contender.session(0);
         GrantLog log = new GrantLog(1, 0);
@@ -35,7 +36,7 @@ final class KeysWorkload {
                 for (int cycle = 0; cycle < cycles; cycle++) {
                     int step = task + cycle;
                     int hot = hotKeys > 0 && step % interval == 0 ? step / interval % hotKeys : -1;
-                    String key = hot >= 0 ? "hot-" + hot : "key-" + (task * cycles + cycle);
+                    String key = hot >= 0 ? "hot-" + hot : "key-" + (task * cycles + (reusesKeys ? 0 : cycle));
                     long start = System.nanoTime();
                     InterProcessMutex mutex = new InterProcessMutex(session, parent + "/" + key);
                     mutex.acquire();

@@ -8,9 +8,10 @@ import (
 
 // The request fields that only the keys workload uses.
 type keysRequest struct {
-	Tasks       int `json:"tasks"`
-	HotKeys     int `json:"hot_keys"`
-	HotInterval int `json:"hot_interval"`
+	Tasks       int  `json:"tasks"`
+	HotKeys     int  `json:"hot_keys"`
+	HotInterval int  `json:"hot_interval"`
+	ReusesKeys  bool `json:"reuses_keys"`
 }
 
 // Runs goroutines that lock a new key in every cycle, or sometimes a hot key that they all share. The keys follow
@@ -30,6 +31,9 @@ func lockKeys(r request, acquire func(task int, path string) (release func())) *
 			for cycle := 0; cycle < r.Cycles; cycle++ {
 				number := task*r.Cycles + cycle
 				key := "key-" + strconv.Itoa(number)
+				if r.ReusesKeys {
+					key = "key-" + strconv.Itoa(task*r.Cycles)
+				}
 				var log *grantLog
 				if step := task + cycle; r.HotKeys > 0 && step%r.HotInterval == 0 {
 					hot := step / r.HotInterval % r.HotKeys

@@ -2,7 +2,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 extension Contender {
-    /// Runs tasks on one session that lock a new key in every cycle, or sometimes a hot key that they all share.
+    /// Runs tasks on one session that lock a new key or their own in every cycle, or sometimes a hot key that they all share.
     ///
     /// The keys follow `key_name` in `coordinator/workloads.py`.
     static func keys(_ request: Request, _ sessions: Sessions) async throws -> Response {
@@ -23,7 +23,7 @@ extension Contender {
             for cycle in 0..<cycles {
                 let step = task + cycle
                 let hot = !hotLogs.isEmpty && step % interval == 0 ? step / interval % hotLogs.count : nil
-                let key = hot.map { "hot-\($0)" } ?? "key-\(task * cycles + cycle)"
+                let key = hot.map { "hot-\($0)" } ?? "key-\(task * cycles + (request.reusesKeys == true ? 0 : cycle))"
                 let start = ContinuousClock.now
                 try await withLock(key) { lease in
                     guard let hot else { return }

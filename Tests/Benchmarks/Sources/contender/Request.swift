@@ -32,6 +32,8 @@ struct Request: Codable, Sendable {
     var hotKeys: Int?
     /// One acquisition in this many goes to a hot key.
     var hotInterval: Int?
+    /// If `true`, each task locks the same key of its own in every cycle.
+    var reusesKeys: Bool?
     /// If `true`, each key is locked with a plain lock at `path/key` instead of a keyed lock.
     var unkeyed: Bool?
     var schedule: Arrivals.Schedule?
