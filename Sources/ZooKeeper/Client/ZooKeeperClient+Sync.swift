@@ -19,19 +19,19 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Combines ``sync(_:)`` and ``getIfExists(_:)`` in one round trip.
+    /// Combines ``sync(_:)`` and ``getIfExists(_:)`` in one round trip, or up to two if it shares its write.
     package func getAfterSync(_ path: NodePath) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat)? {
         leaseDemand.recordRead()
         return try await perform("get", path, mayRepeat: true) {
             session, deadline -> Result<(data: [UInt8], stat: Stat)?, RequestFailure> in
-            let write = Promise<RequestResult>()
-            let id = session.submitCancellably(.emptyWrite, deadline: deadline) { write.resolve($0) }
-            // A parked write must not outlast its call.
-            defer { if let id, write.current == nil { session.cancel(id) } }
+            let write = await session.syncs.write(
+                in: session, deadline: deadline, timeout: configuration.requestTimeout)
+            // A parked write must not outlast its calls.
+            defer { write.leave(session) }
             let read = await session.perform(.get(path, watch: nil), deadline: deadline)
             if case .failure(let failure) = read, failure.code != .noNode { return .failure(failure) }
             // Responses arrive in order, but the read overtakes a write that was throttled or lost with its connection.
-            return Self.outcome(ofSync: await write.value()).map {
+            return Self.outcome(ofSync: await write.result.value()).map {
                 if case .success(.data(let data, let stat)) = read { (data, stat) } else { nil }
             }
         }

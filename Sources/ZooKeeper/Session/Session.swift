@@ -99,6 +99,7 @@ package final class Session: Sendable {
     let lateConnectionEvent = Latch()
     let reference = SessionReference()
     let anchors: Locked<ACLAnchors> = Locked(ACLAnchors())
+    let syncs: SharedSyncs = SharedSyncs()
     let retiredContainers: Locked<RetiredContainers> = Locked(RetiredContainers())
     /// Resolved when the transport is closed.
     let closed = Promise<Void>()
