@@ -57,6 +57,7 @@ extension SimulationTests {
                     (setting.deletions, setting.pathRemovals) = (random.below(4), random.below(6))
                     if random.chance(70) { (setting.breaks, setting.expiries) = (random.below(12), random.below(2)) }
                     setting.hasLateWrites = random.chance(30)
+                    if random.chance(20) { setting.reloads = 1 + random.below(4) }
                     setting.plainLocks = random.chance(50) ? 6 : 0
                 }
                 if self == .alone {
@@ -87,6 +88,7 @@ extension SimulationTests {
             var grantsWithoutList = 0
             var groupGrantsWithoutList = 0
             var watchesJoined = 0
+            var pathsDeletedByReleases = 0
             var transactions = (succeeded: 0, failed: 0, lost: 0)
             var failure: (seed: UInt64, violation: MultiWorld.Violation)?
         }
@@ -106,6 +108,7 @@ extension SimulationTests {
                     summary.lateNodesRemoved += world.lateNodesRemoved
                     summary.grantsWithoutList += world.grantsWithoutList
                     summary.watchesJoined += world.watchesJoined
+                    summary.pathsDeletedByReleases += world.pathsDeletedByReleases
                     summary.groupGrantsWithoutList += world.groupGrantsWithoutList
                     summary.transactions.succeeded += world.transactions.succeeded
                     summary.transactions.failed += world.transactions.failed
@@ -153,6 +156,7 @@ extension SimulationTests {
             if profile == .alone { #expect(summary.groupGrantsWithoutList > summary.schedules / 2) }
             let (succeeded, failed, lost) = summary.transactions
             if profile == .groupCommit { #expect(succeeded > 0 && failed > 0 && lost > 0) }
+            if profile == .groupCommit { #expect(summary.pathsDeletedByReleases > 0) }
         }
 
         @Test(arguments: [

@@ -18,7 +18,10 @@ extension MultiWorld {
     enum SharedRequest: Hashable, Sendable {
         /// The index of the members in `sentWrites`.
         case writes(Int)
+        /// The read of a key's path that follows this attempt's entry.
+        case version(actor: Int)
         case inspection(KeyTable.UnusedPath)
+        case inspectedDeletion(KeyTable.UnusedPath)
         case cleanup([KeyTable.UnusedPath])
     }
 
@@ -41,7 +44,8 @@ extension MultiWorld {
             kind = .enter(prefix: prefix, record: [], acl: [.open], createsPath: writer.access.createsPath)
         case .send(.delete(let name, _)) where QueueAccess.exit(of: machine, deleting: name).isGrouped:
             writer.releasedPositions = recordDeleteSent(actor, .operation(nil, .ofMachine(.delete(name))), first: [])
-            kind = .leave(node: path.appending(unchecked: name))
+            let pathVersion = actors[actor].key.flatMap { clients[client].keys.beginDeletion($0) }
+            kind = .leave(node: path.appending(unchecked: name), pathVersion: pathVersion)
         default: return false
         }
         let member = Member(write: QueueWrite(path: path, kind: kind), context: writer)
@@ -49,6 +53,9 @@ extension MultiWorld {
             send(clients[client].writes.flush(path), client)
             createPaths(ifAhead: writer.access, actor)
             send([member], client)
+            if let key = actors[actor].key, clients[client].keys.needsVersion(key) {
+                submit(.get(path, watch: nil), as: .version(actor: actor), client)
+            }
             return true
         }
         switch clients[client].writes.add(member) {
@@ -91,7 +98,17 @@ extension MultiWorld {
     private mutating func complete(_ member: Member, _ result: Result<QueueWrite.Outcome, RequestFailure>) {
         let (writer, path) = (member.context, member.write.path)
         let client = actors[writer.actor].client
-        if case .leave(let node) = member.write.kind {
+        if case .leave(let node, let pathVersion) = member.write.kind {
+            if case .success = result, pathVersion != nil { pathsDeletedByReleases += 1 }
+            if case .failure(let failure) = result, pathVersion != nil, let key = actors[writer.actor].key {
+                let mustKeepPath = member.write.hasFailedAtPath(failure)
+                clients[client].keys.cancelDeletion(key, after: failure, wasCause: mustKeepPath)
+                // The driver sends the plain deletion directly, outside any group.
+                var direct = writer
+                direct.access = .direct(createsPathAhead: false)
+                let plain = Member(write: QueueWrite(path: path, kind: .leave(node: node)), context: direct)
+                if mustKeepPath { return send([plain], client) }
+            }
             if case .success = result { for place in writer.releasedPositions { recordDelete(client, place) } }
             return post(writer.actor, .queue(.deleted(name: node.nameString, result.map { _ in })), of: writer.entry)
         }
@@ -136,31 +153,29 @@ extension MultiWorld {
     mutating func cleanUpKeys(_ client: Int) {
         clients[client].isCleanupScheduled = false
         let cleanup = clients[client].keys.takeCleanup()
-        cleanUp(deleting: [cleanup.deletions], inspecting: cleanup.inspections, client)
+        if !cleanup.deletions.isEmpty {
+            submit(KeyTable.deletion(of: cleanup.deletions), as: .cleanup(cleanup.deletions), client)
+        }
+        inspect(cleanup.inspections, client)
     }
 
-    private mutating func cleanUp(
-        deleting groups: [[KeyTable.UnusedPath]], inspecting: [KeyTable.UnusedPath], _ client: Int
-    ) {
-        for paths in groups where !paths.isEmpty { submit(KeyTable.deletion(of: paths), as: .cleanup(paths), client) }
-        for unused in inspecting { submit(.get(unused.path, watch: nil), as: .inspection(unused), client) }
+    private mutating func inspect(_ paths: [KeyTable.UnusedPath], _ client: Int) {
+        for unused in paths { submit(.get(unused.path, watch: nil), as: .inspection(unused), client) }
     }
 
     mutating func complete(_ purpose: SharedRequest, _ result: RequestResult, _ client: Int) {
         switch (purpose, result) {
         case (.writes(let index), _): complete(sentWrites[index], result, client)
+        case (.version(let actor), _):
+            if let key = actors[actor].key { clients[client].keys.recordPathRead(key, result) }
         case (.inspection(let unused), _):
             guard let deletion = KeyTable.deletion(of: unused.path, after: result) else {
                 return clients[client].keys.completeCleanup(unused)
             }
-            submit(deletion, as: .cleanup([unused]), client)
+            submit(deletion, as: .inspectedDeletion(unused), client)
+        case (.inspectedDeletion(let unused), _): clients[client].keys.completeCleanup(unused)
         case (.cleanup(let paths), .success): for path in paths { clients[client].keys.completeCleanup(path) }
-        case (.cleanup(let paths), .failure(let failure)):
-            let retry = KeyTable.retry(ofDeleting: paths, after: failure)
-            cleanUp(deleting: retry.deletions, inspecting: retry.inspections, client)
-            for path in retry.abandoned {
-                clients[client].keys.completeCleanup(path, foundContender: failure.code == .notEmpty)
-            }
+        case (.cleanup(let paths), .failure): inspect(paths, client)
         }
     }
 

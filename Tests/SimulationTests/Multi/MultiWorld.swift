@@ -116,6 +116,7 @@ struct MultiWorld {
     var sentWrites: [[Member]] = []
     /// The outcomes of the transactions that several writes have shared.
     var transactions = (succeeded: 0, failed: 0, lost: 0)
+    var pathsDeletedByReleases = 0
     var violation: Violation?
     var lastConnection = 0
     /// The trace, which is recorded only when a run is replayed.

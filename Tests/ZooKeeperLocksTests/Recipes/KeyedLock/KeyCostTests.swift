@@ -1,15 +1,17 @@
 import TestSupport
 import Testing
-import ZooKeeper
-import ZooKeeperLocks
 import ZooKeeperTestKit
+import _ZooKeeperMutex
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 /// The writes that keys and sweeps cost the servers.
 @Suite(.lightweight) struct KeyCostTests {
     private let ensemble = MemoryEnsemble()
     private let emptyQueue = Array("zookeeper-locks 1\n".utf8)
 
-    @Test(arguments: [1, 2, 32]) func unusedKeysAreEnteredWithOneWrite(count: Int) async throws {
+    @Test(arguments: [1, 2, 40]) func unusedKeysAreEnteredWithOneWrite(count: Int) async throws {
         try await ensemble.with { client in
             let (accounts, keys) = (try client.keyedLock("/accounts"), (0..<count).map { "\($0)" })
             try await client.create(accounts.path)
@@ -19,6 +21,68 @@ import ZooKeeperTestKit
             }
             await lease.release()
             try await waitForChildren(of: accounts.path, client, count: 0)
+        }
+    }
+
+    /// The first calls find no parent, and so do not create the paths together with their znodes.
+    @Test(arguments: [1, 40]) func reusedKeysTakeTwoRequestsAndLeaveNoPath(count: Int) async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let (accounts, keys) = (try client.keyedLock("/accounts"), (0..<count).map { "\($0)" })
+            let requests = Locked(0)
+            interceptor.setRule { request in
+                guard case .commit(let operations) = request else {
+                    if request.path?.parent == accounts.path { requests.withLock { $0 += 1 } }
+                    return .forward
+                }
+                let changesKeys = operations.contains { $0.createsOrDeletes && $0.path.string.hasPrefix("/accounts/") }
+                if changesKeys { requests.withLock { $0 += 1 } }
+                return .forward
+            }
+            // A sweep or a cleanup can add requests to some of the calls.
+            try await waitUntil(every: .zero) {
+                requests.withLock { $0 = 0 }
+                for _ in 0..<3 { try await accounts.withLocks(keys) { _ in } }
+                return requests.withLock(\.self) == 6
+            }
+            #expect(try await client.children(accounts.path) == [])
+        }
+    }
+
+    enum Obstacle: CaseIterable { case waiter, data }
+
+    @Test(arguments: [["b"], ["a", "b", "c"]], Obstacle.allCases)
+    func releaseKeepsOnlyThePathThatAnotherClientUses(keys: [String], obstacle: Obstacle) async throws {
+        try await ensemble.with { client in
+            try await ensemble.with { other in
+                let accounts = try client.keyedLock("/accounts")
+                try await client.create(accounts.path)
+                let lease = try await accounts.acquire(keys)
+                let used = try accounts.path(of: "b")
+                let waiter = obstacle == .waiter ? Task { try await other.keyedLock("/accounts").acquire("b") } : nil
+                try await waitUntil { try await client.queue(of: used).entries.count == (waiter == nil ? 1 : 2) }
+                if obstacle == .data { try await other.set(used, data: [7]) }
+
+                await lease.release()
+                let next = try await waiter?.value
+                try await waitForChildren(of: accounts.path, client, count: 1)
+                #expect(try await client.queue(of: used).entries.map(\.node) == [next?.node].compactMap(\.self))
+                if obstacle == .data { #expect(try await client.get(used).data == [7]) }
+                await next?.release()
+            }
+        }
+    }
+
+    @Test func constantlyUsedKeyKeepsAnApplicationsData() async throws {
+        try await ensemble.with { client in
+            let accounts = try client.keyedLock("/accounts")
+            try await client.create(accounts.path)
+            let path = try await client.create(accounts.path(of: "a"), data: [7]).path
+            let keys = try #require(client.currentSession).services.keys
+            for _ in 0..<5 {
+                keys.table.withLock { $0.forgetContention() }
+                try await accounts.withLock("a") { _ in }
+            }
+            #expect(try await client.get(path).data == [7])
         }
     }
 

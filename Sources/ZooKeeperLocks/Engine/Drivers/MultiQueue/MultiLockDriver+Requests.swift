@@ -40,6 +40,10 @@ extension MultiLockDriver {
     ///   - first: The queues in which the znode was known to be first.
     private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int: Int32], _ first: [Int], _ entry: Entry)
     {
+        // After a failure, the release is repeated without the paths, which only a waiting caller can rely on.
+        let isUncontendedRelease = withCore { $0.machine.exitReason == .released && !$0.machine.hasWaited }
+        let keyPaths = isUncontendedRelease && configuration.awaitsRelease ? beginDeletingKeyPaths(entry) : []
+        if !keyPaths.isEmpty { return removeAll(nodes, with: keyPaths, entry) }
         let firstQueues = Set(first)
         let emptied = nodes.filter { firstQueues.contains($0.queue) }.compactMap { node in
             QueueAccess.emptiesThrough(SequenceNumber(ofName: node.name), lockQueue.policy)
@@ -61,6 +65,23 @@ extension MultiLockDriver {
         // plain deletion therefore follows immediately.
         if !recording.isEmpty, !configuration.awaitsRelease {
             session.submit(MultiLockMachine.deletion(of: nodes, recording: [:], in: paths), deadline: deadline) { _ in }
+        }
+    }
+
+    /// Deletes the znodes together with these paths of their keys, or alone if one of the paths must stay.
+    private func removeAll(
+        _ nodes: [MultiLockMachine.Node], with keyPaths: [(queue: Int, version: Int32)], _ entry: Entry
+    ) {
+        let deletes = nodes.flatMap { QueueWrite.deletion(of: $0.name, in: paths[$0.queue], recordingAt: nil) }
+        let pathDeletes = keyPaths.map { Transaction.Operation.delete(paths[$0.queue], version: $0.version) }
+        let finish: @Sendable (RequestResult) -> Void = { entry.post(.removedAll($0.map { _ in })) }
+        entry.session.submit(.commit(deletes + pathDeletes), deadline: deadline) { [self] result in
+            guard case .failure(let failure) = result else { return finish(result) }
+            let pathIndex = failure.failedOperation.map { $0 - deletes.count } ?? -1
+            let cause = keyPaths.indices.contains(pathIndex) ? keyPaths[pathIndex].queue : nil
+            cancelDeletingKeyPaths(after: failure, causedBy: cause, entry)
+            guard cause != nil else { return finish(result) }
+            entry.session.submit(.commit(deletes), deadline: deadline, handler: finish)
         }
     }
 

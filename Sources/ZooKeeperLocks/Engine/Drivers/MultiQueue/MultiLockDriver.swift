@@ -49,7 +49,7 @@ final class MultiLockDriver: MachineDriver {
     func expectsEmptyQueue(in services: SessionServices) -> Bool {
         switch QueueAccess.Predictor(lockQueue.policy) {
         case .fastPath: services.fastPaths.expectsEmptyQueue(atAll: paths)
-        case .keyTable: services.keys.table.withLock { $0.expectsMissingPaths(paths) }
+        case .keyTable: services.keys.table.withLock { table in paths.allSatisfy { table.expectsMissingPath($0) } }
         }
     }
 

@@ -115,10 +115,9 @@ extension QueueDriver {
         let session = entry.session
         let isAwaited = configuration.awaitsRelease && !takesTurns
         let exit = withCore { QueueAccess.exit(of: $0.machine, deleting: name, isAwaited: isAwaited) }
-        // A grouped delete can wait to share a transaction with other writes. It ends an uncontended hold, so the path
-        // of a single-use queue is probably no longer needed.
-        if exit.isGrouped, configuration.isSingleUse, withCore({ $0.createdContainers.last?.path == path }) {
-            return deleteWithPath(name, entry)
+        // A grouped delete ends an uncontended hold, so the path of a key or a single-use queue is probably unneeded.
+        if exit.isGrouped, let pathVersion = beginDeletingPath(entry) {
+            return deleteWithPath(name, pathVersion: pathVersion, entry)
         }
         // The fast path helps only in a queue that is used again.
         let lastEmptiedNumber = configuration.isSingleUse ? nil : exit.emptiesThrough
@@ -136,6 +135,28 @@ extension QueueDriver {
         // Recording the last head can fail on a stale version, and a caller that has continued cannot wait for a retry.
         // A plain delete therefore follows immediately.
         if version != nil, !isAwaited { session.submit(write.request, deadline: deadline) { _ in } }
+    }
+
+    /// Returns the version at which a release deletes the queue's path too, or `nil` if the path stays.
+    private func beginDeletingPath(_ entry: Entry) -> Int32? {
+        guard configuration.isSingleUse else { return beginDeletingKeyPaths(entry).first?.version }
+        return withCore { $0.createdContainers.last?.path == path } ? 0 : nil
+    }
+
+    /// Deletes the contender's znodes together with the queue's path, or alone if the path must stay.
+    private func deleteWithPath(_ name: String, pathVersion: Int32, _ entry: Entry) {
+        let write = QueueWrite(path: path, kind: .leave(node: node(name), pathVersion: pathVersion))
+        entry.services.writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout) {
+            [self] result in
+            guard case .failure(let failure) = result else {
+                withCore { $0.createdContainers.removeAll { $0.path == path } }
+                return entry.post(.deleted(name: name, .success(())))
+            }
+            let mustKeepPath = write.hasFailedAtPath(failure)
+            cancelDeletingKeyPaths(after: failure, causedBy: mustKeepPath ? 0 : nil, entry)
+            guard mustKeepPath else { return entry.post(.deleted(name: name, .failure(failure))) }
+            submit(.delete(name), in: 0, entry) { .deleted(name: name, $0.map { _ in }) }
+        }
     }
 
     private func deleted(

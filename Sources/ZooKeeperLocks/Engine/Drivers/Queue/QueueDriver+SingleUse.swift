@@ -39,19 +39,4 @@ extension QueueDriver {
             }
         }
     }
-
-    /// Deletes the contender's znodes together with the queue's path, or alone if the path must stay.
-    func deleteWithPath(_ name: String, _ entry: Entry) {
-        let deletes = QueueWrite.deletion(of: name, in: path, recordingAt: nil)
-        let pathIndex = deletes.count
-        let finish: @Sendable (RequestResult) -> Void = { entry.post(.deleted(name: name, $0.map { _ in })) }
-        // The path stays if it has another child, or if its version shows that a client has written to its data.
-        entry.session.submit(.commit(deletes + [.delete(path, version: 0)]), deadline: deadline) { [self] result in
-            if case .success = result { withCore { $0.createdContainers.removeAll { $0.path == path } } }
-            guard case .failure(let failure) = result, failure.failedOperation == pathIndex else {
-                return finish(result)
-            }
-            entry.session.submit(.commit(deletes), deadline: deadline, handler: finish)
-        }
-    }
 }
