@@ -21,7 +21,6 @@ extension MultiWorld {
         /// The read of a key's path that follows this attempt's entry.
         case version(actor: Int)
         case inspection(KeyTable.UnusedPath)
-        case inspectedDeletion(KeyTable.UnusedPath)
         case cleanup([KeyTable.UnusedPath])
     }
 
@@ -153,14 +152,14 @@ extension MultiWorld {
     mutating func cleanUpKeys(_ client: Int) {
         clients[client].isCleanupScheduled = false
         let cleanup = clients[client].keys.takeCleanup()
-        if !cleanup.deletions.isEmpty {
-            submit(KeyTable.deletion(of: cleanup.deletions), as: .cleanup(cleanup.deletions), client)
-        }
-        inspect(cleanup.inspections, client)
+        cleanUp(deleting: [cleanup.deletions], inspecting: cleanup.inspections, client)
     }
 
-    private mutating func inspect(_ paths: [KeyTable.UnusedPath], _ client: Int) {
-        for unused in paths { submit(.get(unused.path, watch: nil), as: .inspection(unused), client) }
+    private mutating func cleanUp(
+        deleting groups: [[KeyTable.UnusedPath]], inspecting: [KeyTable.UnusedPath], _ client: Int
+    ) {
+        for paths in groups where !paths.isEmpty { submit(KeyTable.deletion(of: paths), as: .cleanup(paths), client) }
+        for unused in inspecting { submit(.get(unused.path, watch: nil), as: .inspection(unused), client) }
     }
 
     mutating func complete(_ purpose: SharedRequest, _ result: RequestResult, _ client: Int) {
@@ -172,10 +171,14 @@ extension MultiWorld {
             guard let deletion = KeyTable.deletion(of: unused.path, after: result) else {
                 return clients[client].keys.completeCleanup(unused)
             }
-            submit(deletion, as: .inspectedDeletion(unused), client)
-        case (.inspectedDeletion(let unused), _): clients[client].keys.completeCleanup(unused)
+            submit(deletion, as: .cleanup([unused]), client)
         case (.cleanup(let paths), .success): for path in paths { clients[client].keys.completeCleanup(path) }
-        case (.cleanup(let paths), .failure): inspect(paths, client)
+        case (.cleanup(let paths), .failure(let failure)):
+            let retry = KeyTable.retry(ofDeleting: paths, after: failure)
+            cleanUp(deleting: retry.deletions, inspecting: retry.inspections, client)
+            for path in retry.abandoned {
+                clients[client].keys.completeCleanup(path, foundContender: failure.code == .notEmpty)
+            }
         }
     }
 

@@ -146,8 +146,7 @@ extension QueueDriver {
     /// Deletes the contender's znodes together with the queue's path, or alone if the path must stay.
     private func deleteWithPath(_ name: String, pathVersion: Int32, _ entry: Entry) {
         let write = QueueWrite(path: path, kind: .leave(node: node(name), pathVersion: pathVersion))
-        entry.services.writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout) {
-            [self] result in
+        let handler: GroupCommitDriver.Handler = { [self] result in
             guard case .failure(let failure) = result else {
                 withCore { $0.createdContainers.removeAll { $0.path == path } }
                 return entry.post(.deleted(name: name, .success(())))
@@ -157,6 +156,12 @@ extension QueueDriver {
             guard mustKeepPath else { return entry.post(.deleted(name: name, .failure(failure))) }
             submit(.delete(name), in: 0, entry) { .deleted(name: name, $0.map { _ in }) }
         }
+        // Only a `KeyTable` limits how often a path that must stay can fail a group.
+        guard configuration.keyedParent != nil else {
+            return entry.session.submit(write.request, deadline: deadline) { handler(write.outcome(of: $0)) }
+        }
+        let timeout = client.configuration.requestTimeout
+        entry.services.writes.submit(write, in: entry.session, timeout: timeout, handler: handler)
     }
 
     private func deleted(
