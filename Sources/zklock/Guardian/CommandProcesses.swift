@@ -34,27 +34,25 @@ struct CommandProcesses {
         nextToAsk = Set(entries.map(\.identity))
     }
 
-    /// Signals each process that has not yet been asked to stop, with SIGTERM if it ignores `signal`. A process that
-    /// started after the request may be part of a cleanup, so it is spared until the previous call has found that it,
-    /// or an ancestor, has outlived its parent.
+    /// Signals each process that has not yet been asked to stop, and its descendants, with SIGTERM if they ignore
+    /// `signal`. A process that started after the request may be part of a cleanup, so it is otherwise spared until the
+    /// previous call has found that it has outlived its parent.
     mutating func passRequestOn(by signal: Int32) {
         let entries = search()
         let visible = Set(entries.map(\.pid))
         var guardedElsewhere: Set<pid_t> = []
-        var leftBehind: [pid_t: ProcessTree.Identity] = [:]
+        var askedNow: Set<pid_t> = []
         for entry in entries {
+            let isDue = nextToAsk?.contains(entry.identity) != false || askedNow.contains(entry.parent)
             // A nested zklock passes the request on to its own command.
             if entry.name == Guardian.name || guardedElsewhere.contains(entry.parent) {
                 guardedElsewhere.insert(entry.pid)
-            } else if nextToAsk?.contains(entry.identity) != false, asked.insert(entry.identity).inserted {
+            } else if isDue, asked.insert(entry.identity).inserted {
+                askedNow.insert(entry.pid)
                 kill(entry.pid, entry.ignores(signal) ? SIGTERM : signal)
-            } else if !asked.contains(entry.identity),
-                !visible.contains(entry.parent) || leftBehind[entry.parent] != nil
-            {
-                leftBehind[entry.pid] = entry.identity
             }
         }
-        nextToAsk = Set(leftBehind.values)
+        nextToAsk = Set(entries.filter { !visible.contains($0.parent) }.map(\.identity))
         // `hidepid` hides some processes, but not that they are the guardian's children.
         for child in ProcessTree.ownChildren ?? [] where !visible.contains(child) {
             if asked.insert(.init(pid: child)).inserted { kill(child, signal) }

@@ -73,12 +73,21 @@ import ZooKeeperLocks
         }
     }
 
-    /// A shell's background processes ignore SIGINT and SIGQUIT. The third helper starts only during a cleanup, and the last
-    /// one has a process group of its own, under a shell that waits for it.
+    /// The worker misses the request, and the command exits only once the worker waits for its next step.
+    private static let workerThatStartsAStepAfterTheRequest = #"""
+        trap 'kill -USR1 $!' TERM; trap 'exit 143' USR2
+        setsid sh -c 'trap exit TERM; trap "sh -c \"kill -USR2 $PPID; exec sleep 600\"" USR1
+            echo ready; while :; do sleep 0.05; done' &
+        while :; do sleep 0.05; done
+        """#
+
+    /// A shell's background processes ignore SIGINT and SIGQUIT. The third helper starts only during a cleanup, and the fourth
+    /// has a process group of its own, under a shell that waits for it.
     @Test(arguments: [
         ("INT", "sleep 600 & echo ready; exec sleep 600"), ("QUIT", "sleep 600 & echo ready; exec sleep 600"),
         ("TERM", "(trap 'sleep 0.3; sleep 600 & exit' TERM; sleep 600 & echo ready; wait) & wait"),
         ("TERM", "(trap exit TERM; setsid sh -c 'echo ready; exec sleep 600'); true"),
+        ("TERM", workerThatStartsAStepAfterTheRequest),
     ])
     func helperThatMissesTheStopSignalGetsAnother(signal: String, script: String) async throws {
         try await withZklock { zklock, _ in
