@@ -94,7 +94,7 @@ def _once(name: str, title: str, is_cached: bool) -> Row:
     def request(tasks: int) -> Message:
         return {"workload": "once", "tasks": tasks, "cycles": _cycles(tasks), "is_cached": is_cached}
 
-    return Row(name, title, "call", (1, TASKS), request, ("earlier", "postgresql"), units=_calls, rounds=(5, 3))
+    return Row(name, title, "call", (1, TASKS), request, ("earlier", "curator", "etcd", "postgresql"), units=_calls, rounds=(5, 3))
 
 
 def _znodes(operation: str) -> Row:

@@ -51,6 +51,8 @@ public final class CuratorContender {
                 return RevisitWorkload.perform(this, request);
             case "keys":
                 return new KeysWorkload(this).perform(request);
+            case "once":
+                return new OnceWorkload(session(0), request).perform(request.path("is_cached").asBoolean(false));
             case "arrivals":
                 return new ArrivalsWorkload(session(0), request).perform();
             case "fleet":
