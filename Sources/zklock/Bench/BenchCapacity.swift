@@ -5,7 +5,7 @@ import _ZooKeeperToolArguments
 ///
 /// Each client sends about eight requests per session timeout, however many locks it holds. For example, 1,000 clients
 /// with a timeout of 12 s send 640 requests per second. A read-write lock takes two writes, like a plain lock, and a
-/// call for a few unused keys takes three. Calls that time out in the queue count too. A client combines its writes
+/// call for a few free keys takes up to three. Calls that time out in the queue count too. A client combines its writes
 /// only if it has dozens of concurrent calls.
 ///
 /// If the servers' CPU is the bottleneck, use a longer session timeout, and spread the clients over observers. If their
@@ -34,7 +34,8 @@ struct BenchCapacity: Sendable {
     private var clients: Int { Int(Double(rate) * (sessionTimeout / .seconds(Session.renewalsPerTimeout))) }
     /// Grants of plain locks per second. Each costs two writes: a create and a delete.
     private var grants: Int { rate / 2 }
-    /// A new key also takes a write to delete its path. The clients of a fleet are rarely busy enough to combine writes.
+    /// While other keys are contended, a new key takes a separate write to delete its path. The clients of a fleet are
+    /// rarely busy enough to combine writes.
     private var newKeys: Int { rate / 3 }
     /// A key that several clients use also takes failed attempts to create its path.
     private var contendedKeys: Int { rate / 4 }

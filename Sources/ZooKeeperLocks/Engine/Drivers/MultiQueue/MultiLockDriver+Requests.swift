@@ -41,9 +41,11 @@ extension MultiLockDriver {
     private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int: Int32], _ first: [Int], _ entry: Entry)
     {
         // After a failure, the release is repeated without the paths, which only a waiting caller can rely on.
-        let isUncontendedRelease = withCore { $0.machine.exitReason == .released && !$0.machine.hasWaited }
-        let keyPaths = isUncontendedRelease && configuration.awaitsRelease ? beginDeletingKeyPaths(entry) : []
-        if !keyPaths.isEmpty { return removeAll(nodes, with: keyPaths, entry) }
+        let mayDeletePaths = configuration.keyedParent != nil && configuration.awaitsRelease
+        if mayDeletePaths, withCore({ $0.machine.exitReason == .released && !$0.machine.hasWaited }) {
+            let keyPaths = beginDeletingKeyPaths(entry)
+            if !keyPaths.isEmpty { return removeAll(nodes, with: keyPaths, entry) }
+        }
         let firstQueues = Set(first)
         let emptied = nodes.filter { firstQueues.contains($0.queue) }.compactMap { node in
             QueueAccess.emptiesThrough(SequenceNumber(ofName: node.name), lockQueue.policy)
