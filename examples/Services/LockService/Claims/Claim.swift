@@ -40,9 +40,11 @@ struct Claim: Sendable {
     /// How long the claim lasts without a renewal.
     let lifetime: Duration
     var state = State.waiting(ahead: nil)
-    /// The task that acquires the lock.
-    var wait: Task<Lease, any Error>?
-    /// The task that ends the claim if it is not renewed.
+    /// The task that acquires the lock, and then waits for its loss.
+    var hold: Task<Void, Never>?
+    /// The request that has created the claim, while it waits briefly for the first change.
+    var creator: CheckedContinuation<Void, Never>?
+    /// The task that ends the claim if it is not renewed. A claim that ends within moments never has one.
     var expiry: Task<Void, Never>?
     /// When the claim expires unless it is renewed.
     var expiresAt: ContinuousClock.Instant

@@ -21,12 +21,17 @@ actor ClaimManager: Service {
         case tooMany(String)
     }
 
+    /// The longest time for which a new claim has no timers. It is far below any lifetime, and the wait of `enter`.
+    private static let timerDelay: Duration = .milliseconds(50)
+
     let instance: String
     private let store: LockStore
     private let limits: Limits
     private let metrics: ServiceMetrics
     private let logger: Logger
     private var claims: [String: Claim] = [:]
+    /// The claims that have no timers yet. Some may have ended.
+    private var newClaims: [String] = []
     private var claimCountsByUser: [String: Int] = [:]
     private var ended: EndedClaims = EndedClaims()
     private(set) var isShuttingDown = false
@@ -91,9 +96,12 @@ actor ClaimManager: Service {
             id: id, lock: lock, owner: owner, user: user, secret: secret, lifetime: lifetime, expiresAt: .now + lifetime
         )
         claimCountsByUser[user] = own + 1
-        Task { await hold(id, lock, owner: owner) }
-        claims[id]?.expiry = Task { await monitorExpiry(id) }
-        let entered = try await claim(Claim.Key(lock: lock, id: id, secret: secret), wait: wait)
+        claims[id]?.hold = Task { await hold(id, lock, owner: owner) }
+        let start = ContinuousClock.now
+        await firstChange(of: id)
+        let hasChanged = if case .waiting(ahead: nil) = claims[id]?.state { false } else { true }
+        let key = Claim.Key(lock: lock, id: id, secret: secret)
+        let entered = try await claim(key, wait: hasChanged ? .zero : wait - (.now - start))
         guard Task.isCancelled else { return entered }
         await end(id, .disconnected)
         throw .ended(.disconnected)
@@ -181,12 +189,11 @@ actor ClaimManager: Service {
         // The claim may have ended before this task started.
         guard claims[id] != nil else { return }
         let start = ContinuousClock.now
-        let wait = Task { [store] in
-            try await store.acquire(lock, owner: owner) { ahead in Task { await self.moved(id, ahead: ahead) } }
-        }
-        claims[id]?.wait = wait
         do {
-            let lease = try await wait.value
+            let lease = try await store.acquire(lock, owner: owner) { ahead in
+                // Do not report position 0. The grant follows immediately, and a long poll should return that instead.
+                if ahead > 0 { Task { await self.moved(id, ahead: ahead) } }
+            }
             if claims[id]?.isDisconnected == true { await end(id, .disconnected) }
             guard claims[id] != nil else { return await lease.release() }
             set(id, .held(lease))
@@ -202,27 +209,51 @@ actor ClaimManager: Service {
     }
 
     private func moved(_ id: String, ahead: Int) {
-        // Do not report position 0. The grant follows immediately, and a long poll should return that instead.
-        guard ahead > 0, case .waiting(let last) = claims[id]?.state, last != ahead else { return }
+        guard case .waiting(let last) = claims[id]?.state, last != ahead else { return }
         set(id, .waiting(ahead: ahead))
     }
 
     private func set(_ id: String, _ state: Claim.State) {
         claims[id]?.state = state
+        resumeCreator(of: id)
         claims[id]?.watchers.values.forEach { $0.yield() }
     }
 
     private func end(_ id: String, _ end: Claim.EndReason, cause: String? = nil) async {
+        resumeCreator(of: id)
         guard let claim = claims.removeValue(forKey: id) else { return }
         claimCountsByUser[claim.user]? -= 1
         ended.add(claim.key, reason: end, at: .now)
         claim.watchers.values.forEach { $0.yield() }
         metrics.ended(end)
         logger.report(end, of: claim, cause: cause)
-        claim.wait?.cancel()
+        claim.hold?.cancel()
         claim.expiry?.cancel()
         if case .held(let lease) = claim.state { await lease.release() }
     }
+
+    // MARK: Timers
+
+    /// Waits until a new claim changes, or gets its timers.
+    ///
+    /// Most claims are granted immediately, and many are released soon afterwards. Their timers would cost more than their
+    /// locks, so the new claims share one.
+    private func firstChange(of id: String) async {
+        if newClaims.isEmpty { Task { await startTimersOfNewClaims() } }
+        newClaims.append(id)
+        await withCheckedContinuation { claims[id]?.creator = $0 }
+    }
+
+    private func startTimersOfNewClaims() async {
+        try? await Task.sleep(for: Self.timerDelay)
+        for id in newClaims where claims[id] != nil {
+            claims[id]?.expiry = Task { await monitorExpiry(id) }
+            resumeCreator(of: id)
+        }
+        newClaims = []
+    }
+
+    private func resumeCreator(of id: String) { claims[id]?.creator.take()?.resume() }
 
     /// Ends the claim if it is not renewed in time.
     private func monitorExpiry(_ id: String) async {
