@@ -221,7 +221,7 @@ def main():
         if options.cost:
             return cost.measure(stack, directory, ours)
         if options.features:
-            features.prepare(options.features)
+            features.prepare(options.features, options.peers)
         say(f"installed and built in {time.monotonic() - began:.0f} s")
         if options.recovery:
             return run_recovery(options, directory)

@@ -75,9 +75,8 @@ def _build_ours(package=HERE):
 
 
 @functools.cache
-def build_product(name: str, package: str = HERE) -> str:
+def build_product(name: str, package: str = HERE, folder: str = os.path.join(HERE, ".build")) -> str:
     """Builds an executable next to this package's client, with whose libraries it shares the build folder."""
-    folder = os.path.join(HERE, ".build")
     options = ["-debug-info-format", "none", "-Xlinker", "--strip-debug", "--disable-build-manifest-caching"]
     _run(["swift", "build", "-c", "release", "--package-path", package, "--scratch-path", folder, "--product", name, *options])
     return os.path.join(folder, "release", name)
@@ -86,6 +85,13 @@ def build_product(name: str, package: str = HERE) -> str:
 def build_lock_service() -> str:
     install("libsqlite3-dev")
     return build_product("lock-service", os.path.join(HERE, "..", "..", "examples", "Services"))
+
+
+@functools.cache
+def build_earlier_lock_service(contender: str) -> str:
+    """Builds the lock service of the checkout that the earlier contender belongs to, in the same build folder."""
+    folder = contender[: contender.rindex("/.build/") + len("/.build")]
+    return build_product("lock-service", os.path.normpath(os.path.join(folder, "..", "..", "..", "examples", "Services")), folder)
 
 
 @functools.cache

@@ -151,7 +151,7 @@ ALL = [
     _command("ls", "`zklock ls`"),
     Row(
         "http", "Lock service over HTTP", "call", (1, TASKS), lambda tasks: {"workload": "calls", "tasks": tasks, "cycles": _cycles(tasks)},
-        (RAW_C, "etcd"), units=_calls, interface="http", rounds=(5, 3),
+        ("earlier", RAW_C, "etcd"), units=_calls, interface="http", rounds=(5, 3),
     ),
     *(_znodes(operation) for operation in ("reads", "writes", "watches", "listings")),
     _kit("memory-ensemble", "`MemoryEnsemble`"),

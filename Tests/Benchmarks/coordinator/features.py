@@ -96,14 +96,18 @@ class FeatureBench(Bench):
 
     def start_http_client(self, entry: contenders.Entry) -> processes.Contender:
         address = self.environment[entry.server].contacts[0]
-        if entry.name == contenders.OURS:
+        if entry.name in (contenders.OURS, "earlier"):
             port = processes.free_ports(1)[0]
-            command = [contenders.build_lock_service(), "serve", "--servers", address, "--port", str(port)]
+            is_ours = entry.name == contenders.OURS
+            program = contenders.build_lock_service() if is_ours else contenders.build_earlier_lock_service(entry.command[0])
+            command = [program, "serve", "--servers", address, "--port", str(port)]
             with Path(self.directory, "lock-service.log").open("ab") as log:
                 service = processes.spawn(command, log, stdin=subprocess.DEVNULL, stdout=log)
             self.stack.callback(processes.end, service)
             processes.until(lambda: processes.accepts(port), "the lock service listens")
-            address, self.measured_pid = f"127.0.0.1:{port}", service.pid
+            address = f"127.0.0.1:{port}"
+            if is_ours:
+                self.measured_pid = service.pid
         log_path = str(Path(self.directory, f"{entry.name}-http.log"))
         return processes.Contender(entry.name, [*contenders.build_http_client(), entry.server, address], log_path)
 
@@ -175,7 +179,7 @@ def _peak_bytes(pid: int) -> int:
     return 1024 * next(int(line.split()[1]) for line in lines if line.startswith("VmHWM:"))
 
 
-def prepare(rows: list[Row]) -> None:
+def prepare(rows: list[Row], entries: list[contenders.Entry]) -> None:
     """Builds the programs that the rows need, so that no build runs between two rounds."""
     interfaces = {row.interface for row in rows}
     if "kits" in interfaces:
@@ -186,6 +190,9 @@ def prepare(rows: list[Row]) -> None:
     if "http" in interfaces:
         contenders.build_lock_service()
         contenders.build_http_client()
+        for entry in entries:
+            if entry.name == "earlier" and not entry.missing:
+                contenders.build_earlier_lock_service(entry.command[0])
 
 
 def measure(bench: FeatureBench, row: Row) -> list[Message]:
