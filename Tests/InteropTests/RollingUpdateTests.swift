@@ -122,6 +122,24 @@ struct RollingUpdateTests {
         try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst: false))
     }
 
+    @Test(arguments: [true, false]) func versionsShareANewResultWhileItIsComputed(releaseGoesFirst: Bool) async throws {
+        let release = try #require(Release.tested.last)
+        let running = Scenario(
+            "running", Step("compute", "a", prints: "computing", finalOutput: "a"),
+            Step("follow", "b", prints: "waits", finalOutput: "a"))
+        try await eachVersionReadsDataStoredByTheOther(running, with: (release, releaseGoesFirst))
+    }
+
+    /// The first step creates the parent, so that the current version's entry can create the path below it.
+    @Test(arguments: [true, false]) func eachVersionContinuesAfterTheOthersCrash(releaseGoesFirst: Bool) async throws {
+        let release = try #require(Release.tested.last)
+        let crashed = Scenario(
+            "crashed", Step("once", "parent", prints: "parent"), Step("crash", prints: "crashed"),
+            Step("request", "a", prints: "a"), Step("request", "b", prints: "a"), Step("remove", prints: "removed 1"),
+            Step("request", "c", prints: "c"), Step("request", "d", prints: "c"))
+        try await eachVersionReadsDataStoredByTheOther(crashed, with: (release, releaseGoesFirst))
+    }
+
     /// Each version rejects another request after a failure and after a result, and lets a retry continue.
     @Test(arguments: Release.tested.dropFirst(), [true, false])
     func eachVersionEnforcesTheOthersFingerprint(release: Release, goesFirst: Bool) async throws {

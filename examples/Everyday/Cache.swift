@@ -12,7 +12,13 @@ struct PriceCache {
     }
 
     func prices(download: () async throws -> [String: Int]) async throws -> [String: Int] {
-        try await once.value(as: [String: Int].self) { _ in try await download() }
+        do {
+            return try await once.value(as: [String: Int].self) { _ in try await download() }
+        } catch is RunOnce.ResultNotStored {
+            // An earlier download could not be stored. Unlike a payment, it is safe to repeat.
+            try await once.invalidate()
+            return try await once.value(as: [String: Int].self) { _ in try await download() }
+        }
     }
 
     func refresh() async throws {

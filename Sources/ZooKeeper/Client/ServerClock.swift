@@ -44,6 +44,9 @@ package final class ServerClock: Sendable {
         readings.withLock { $0.hasPassed(time, since: write, at: now) }
     }
 
+    /// The present time on the servers' clock in milliseconds, or `nil` before the first reading.
+    package var estimate: Int64? { readings.withLock { $0.estimate(at: .now) } }
+
     // MARK: Paths where reading the clock is denied
 
     private static let maximumDeniedPaths = 64
@@ -81,6 +84,8 @@ extension ServerClock {
         private static let maximumCount = 8
 
         var count: Int { readings.count }
+
+        func estimate(at now: ContinuousClock.Instant) -> Int64? { readings.last?.time(at: now) }
 
         /// Records a write's timestamp as a reading of the servers' clock. It replaces the latest reading, unless the
         /// clock has been adjusted since.

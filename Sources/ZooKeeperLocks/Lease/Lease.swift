@@ -82,6 +82,9 @@ public final class Lease: Sendable {
     /// - Returns: `false` if the lease has already been released, in which case the call has no effect.
     func deferRelease() -> Bool { deferral.addUser() }
 
+    /// Ends the lease for its users, after a successful call of ``deferRelease()``, which still keeps the lock.
+    func requestDeferredRelease() { _ = deferral.requestRelease() }
+
     /// Balances a successful call of ``deferRelease()``.
     func allowRelease() {
         let mustRelease = deferral.removeUser()

@@ -48,8 +48,8 @@ extension LeaseHolder {
     }
 
     private func logLoss(_ reason: LossReason) {
-        guard let (token, time) = grant else { return }
         let configuration = contender.configuration
+        guard let (token, time) = grant, !configuration.isHousekeeping else { return }
         contender.client.report(
             LostHold(
                 path: contender.path, reason: reason, token: token, grantTime: time, recipe: configuration.recipe,

@@ -46,7 +46,7 @@ struct ResultShowCommand: AsyncParsableCommand {
 
             Exit status: 0 if a result is stored; 1 if there is none, or only a start, a failure or an invalidation; 125 if that \
             cannot be determined. The state "superseded" means that the work has finished, but was invalidated while it ran. \
-            The state "started" means that a call with a fingerprint has begun the work, but has not stored a result. The state \
+            The state "started" means that a call has begun the work, but has not stored a result. The state \
             "finished" means that the work is done, but its result could not be stored.
             """)
 

@@ -118,6 +118,11 @@ struct Footprint: Sendable {
             try await client.runOnce(path + "/1", options: .init(acl: acl)).run { _ in }
             try await waitUntil { try await client.removeRunOnceResults(under: path, olderThan: .zero) == 1 }
         },
+        change("resultStore", records: []) { client, acl in
+            try await client.resultStore(path, timeToLive: .milliseconds(1)).runOnce("1", options: .init(acl: acl)).run
+            { _ in }
+            try await waitUntil { (try? await client.children(path))?.isEmpty != false }
+        },
         change("forget", records: []) { client, acl in
             let rows = try client.batchClaim(path, options: .init(acl: acl))
             await (try rows.claim(["a", "b/c"], upTo: 2)).release(cleanly: false)

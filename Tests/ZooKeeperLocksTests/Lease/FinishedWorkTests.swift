@@ -92,8 +92,11 @@ import ZooKeeperTestKit
     @Test func callWaitsAgainIfItLosesTheLockBeforeItsBody() async throws {
         try await ensemble.with { client, interceptor in
             let (once, reads) = (try client.runOnce("/once"), Counter())
+            // Only a call for an existing path sends requests between its grant and its body.
+            try await client.create(once.path)
             interceptor.setRule {
-                $0.concernsResult && $0.watch == nil && reads.add() > 1 ? .reject(.throttled) : .forward
+                $0.concernsResult && $0.watch == nil && $0.entryCount == 0 && reads.add() > 1
+                    ? .reject(.throttled) : .forward
             }
             let call = Task { try await once.value { _ in [1] } }
             try await waitUntil { reads.value > 1 }

@@ -135,6 +135,15 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func cacheRecoversFromAValueThatCannotBeStored() async throws {
+        try await ensemble.with { client in
+            let cache = try PriceCache(client)
+            let tooLarge = [String(repeating: "x", count: RunOnce.maximumLength): 1]
+            await #expect(throws: RunOnceError.self) { try await cache.prices { tooLarge } }
+            #expect(try await cache.prices { ["cup": 1] } == ["cup": 1])
+        }
+    }
+
     @Test func leaderPublishesItsAddress() async throws {
         try await ensemble.with { client in
             #expect(try await leader(client) == nil)

@@ -205,5 +205,9 @@ extension Request {
     /// Whether the request reads or writes the znode of a ``RunOnce``.
     var concernsResult: Bool { ([path] + operations.map(\.path)).contains { $0?.name == "result" } }
 
+    func deletesAtAnyVersion(_ path: NodePath) -> Bool {
+        operations.contains { if case .delete(path, _) = $0 { true } else { false } }
+    }
+
     func deletes(_ path: NodePath) -> Bool { operations.contains(.delete(path, version: nil)) }
 }

@@ -216,11 +216,13 @@ struct Work: Service {
         if batch.isEmpty { try await Task.sleep(for: .milliseconds(50)) }
     }
 
-    /// Requests a new `RunOnce` result every three seconds. All workers must receive the same value.
+    /// Requests a new result of a `ResultStore` every three seconds. All workers must receive the same value.
     private func result(_ random: inout SeededGenerator) async throws {
-        let key = "\(Paths.results)/\(Int((ContinuousClock.now - assignment.start) / .seconds(3)))"
+        let key = "\(Int((ContinuousClock.now - assignment.start) / .seconds(3)))"
+        // No fault delays a worker for this long, so every request for a key finds its result.
+        let results = try client.resultStore(Paths.results, timeToLive: .seconds(600))
         let length = holdLength(&random)
-        let bytes = try await client.runOnce(key).value { _ in
+        let bytes = try await results.runOnce(key).value { _ in
             try await Task.sleep(for: length)
             return Array(UUID().uuidString.utf8)
         }

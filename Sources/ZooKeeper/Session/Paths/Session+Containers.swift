@@ -11,18 +11,14 @@ extension Session {
     /// Servers before 3.10 never delete a container that has had no child, and a call can end at any time. One
     /// transaction would be safer, but the C client cannot create a container in it. The child uses the sequence number 0.
     ///
-    /// - Parameters:
-    ///   - data: Data that begins with the mark, or none.
-    ///   - isFollowedByChild: Whether the caller creates a child itself, without waiting for the response. If that
-    ///     fails, it must call ``giveChild(to:attempt:)``.
+    /// - Parameter data: Data that begins with the mark, or none.
     package func createContainer(
-        _ path: NodePath, data: [UInt8], acl: [ACL], isFollowedByChild: Bool = false, deadline: RequestDeadline,
+        _ path: NodePath, data: [UInt8], acl: [ACL], deadline: RequestDeadline,
         owner: (any RequestOwner)? = nil,
         handler: @escaping @Sendable (Result<CreatedContainer, RequestFailure>) -> Void
     ) {
         let creation = Request.create(path, data: data.isEmpty ? PathMark.blank : data, mode: .container, acl: acl)
-        let requests = isFollowedByChild ? [creation] : [creation, Self.firstUse(of: path)]
-        submitAll(requests, deadline: deadline, owner: owner) { [self] results in
+        submitAll([creation, Self.firstUse(of: path)], deadline: deadline, owner: owner) { [self] results in
             let container = results[0].flatMap { reply -> Result<CreatedContainer, RequestFailure> in
                 guard case .created(_, let stat) = reply else {
                     return .failure(RequestFailure(.internalInconsistency))
@@ -44,7 +40,7 @@ extension Session {
     }
 
     /// Creates and deletes a child of a new container whose first one has failed, even if the call has ended.
-    package func giveChild(to container: NodePath, attempt: Int = 1) {
+    private func giveChild(to container: NodePath, attempt: Int = 1) {
         submit(Self.firstUse(of: container), deadline: .keepingPlace(after: timeout)) { [self] result in
             guard result.failedTemporarily, attempt < Self.maximumAttempts else { return }
             giveChild(to: container, attempt: attempt + 1)

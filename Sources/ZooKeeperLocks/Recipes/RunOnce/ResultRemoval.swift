@@ -5,10 +5,12 @@ extension ZooKeeperClient {
     /// invalidated at least `age` ago by the servers' clock. A later call for such a path computes its result again.
     ///
     /// The method skips a path while a caller holds or awaits its lock, and any path that has other data or children. It
-    /// also removes the old paths of calls that never joined their queue. It lists `parent` in one response, which the
+    /// also removes the old paths of calls that crashed or failed. It lists `parent` in one response, which the
     /// SwiftNIO transport limits to 64 MiB, and then sends only a few requests at a time. Concurrent calls wait for a
     /// lock named `%removal` under `parent`, which has an open ACL. If a full quota leaves no room for that lock, the
     /// method needs the `write` permission on `parent`, and returns early if another removal is running.
+    ///
+    /// A ``ResultStore`` does the same in the background, so its results need no call of this method.
     ///
     /// A process that hangs during a removal blocks the other removals under `parent` until you stop it.
     ///
@@ -28,11 +30,13 @@ extension ZooKeeperClient {
     }
 }
 
-/// One call of `removeRunOnceResults`.
+/// One call of `removeRunOnceResults`, or one step of the sweep of a ``ResultStore``.
 struct ResultRemoval: Sendable {
     private struct Deletion: Sendable {
         var operations: [(path: NodePath, version: Int32)]
         var hasResult: Bool
+        /// Whether that znode has more than the start record of a call that has crashed.
+        var isCounted: Bool = false
 
         /// Removes the operation on `path` if that is a result's lock, whose container the servers can delete at any time.
         mutating func omitLock(at path: NodePath) -> Bool {
@@ -60,11 +64,14 @@ struct ResultRemoval: Sendable {
 
     let client: ZooKeeperClient
     let parent: NodePath
+    /// Whether a result stays for as long as the time to live that its own call has specified.
+    private let honorsTimeToLive: Bool
     private let firstDenial = Promise<LockError>()
     /// Resolves when another removal has replaced one without a lock.
     private let takeover = Promise<Void>()
 
-    init(client: ZooKeeperClient, parent: NodePath) {
+    init(client: ZooKeeperClient, parent: NodePath, honorsTimeToLive: Bool = false) {
+        self.honorsTimeToLive = honorsTimeToLive
         self.client = client
         self.parent = parent
     }
@@ -79,38 +86,39 @@ struct ResultRemoval: Sendable {
                     detail: "the age must not be negative, but is \(age)"))
         }
         let removedCount = try await RemovalFence.with(under: parent, on: client) { fence in
-            let serverTimeAtStart = fence.time
-            let ageInMilliseconds = Int64(min(age / .milliseconds(1), Self.maximumAgeInMilliseconds).rounded(.up))
-            let cutoff = serverTimeAtStart - ageInMilliseconds
-            var names = try await CallPlan.unlimited.retry(with: client, on: parent, holding: fence.lease) {
-                () async throws(ZooKeeperError) in
-                // An anchor is an empty znode that only keeps an ACL in use.
-                try await client.children(parent).filter { ChildName($0) != .anchor }[...]
-            }
+            let all = try await fence.listChildren(on: client)
+            var names = all.filter(ExpirySweep.mayExpire)[...]
             var count = 0
             // Once another removal has taken over, every further delete would fail.
             while !names.isEmpty, takeover.current == nil {
                 if client.mustStopCurrentTask { throw CancellationError() }
-                count += try await remove(names.prefix(Self.maximumPaths), writtenBy: cutoff, fence)
+                count += try await remove(names.prefix(Self.maximumPaths), olderThan: age, fence)
                 names = names.dropFirst(Self.maximumPaths)
             }
-            if let denial = firstDenial.current { throw denial }
+            if all.contains(SweepPosition.name) { await SweepPosition(under: parent, client).deleteIfLast(fence) }
+            try checkDenial()
             return count
         }
         // `nil` means that the quota is full and either the parent is missing or another removal may be running.
         return removedCount ?? 0
     }
 
+    /// Throws if the client has lacked a permission for one of the paths.
+    func checkDenial() throws(LockError) {
+        if let denial = firstDenial.current { throw denial }
+    }
+
     /// Removes the old paths among `names`, and returns how many results it has removed.
-    private func remove(_ names: ArraySlice<String>, writtenBy cutoff: Int64, _ fence: RemovalFence) async throws -> Int
-    {
+    @discardableResult
+    func remove(_ names: ArraySlice<String>, olderThan age: Duration, _ fence: RemovalFence) async throws -> Int {
+        let cutoff = fence.time - Int64(min(age / .milliseconds(1), Self.maximumAgeInMilliseconds).rounded(.up))
         let paths = names.map { parent.appending(unchecked: $0) }
         var old = try await inspect(paths, fence) { path async throws(ZooKeeperError) -> Candidate? in
             var stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
             // A call that never joined its queue leaves no result, but can leave an unused lock. Use that lock's age.
             if stat == nil { stat = try await unusedLock(under: path) }
-            // It can also leave an empty path, which only the servers can tell from an application's znode.
-            if stat == nil { try await leaveToServersIfUnused(path, createdBy: cutoff) }
+            // It can also leave an empty path, and so does an application that deletes a result itself.
+            if stat == nil { stat = try await emptyPath(path, createdBy: cutoff) }
             guard let stat, stat.mtime <= cutoff else { return nil }
             return Candidate(path: path, size: Int(stat.dataLength) + Self.copiesOfPath * path.string.utf8.count)
         }[...]
@@ -119,7 +127,7 @@ struct ResultRemoval: Sendable {
         while let largest = old.map(\.size).max() {
             let part = old.prefix(max(1, Self.maximumBytes / largest))
             let deletions = try await inspect(part.map(\.path), fence) { path async throws(ZooKeeperError) in
-                try await self.deletions(for: path, writtenBy: cutoff)
+                try await self.deletions(for: path, writtenBy: cutoff, now: fence.time)
             }
             count += try await commit(deletions, fence)
             old = old.dropFirst(part.count)
@@ -127,32 +135,46 @@ struct ResultRemoval: Sendable {
         return count
     }
 
-    /// Makes servers before 3.10 delete a container that has had no child, by giving it one within a single transaction.
-    /// Clients cannot distinguish such a path from an application's empty znode, which the servers keep.
-    private func leaveToServersIfUnused(_ path: NodePath, createdBy cutoff: Int64) async throws(ZooKeeperError) {
-        guard let stat = try await blankStat(of: path), stat.cversion == 0, stat.ctime <= cutoff else { return }
+    /// Returns the `Stat` of an empty path that has the mark of a recipe.
+    ///
+    /// The containers of releases before 2.0.0 have no mark, so only the servers can distinguish them from an
+    /// application's empty znode. Servers before 3.10 delete one only after it has had a child, so this gives it one.
+    private func emptyPath(_ path: NodePath, createdBy cutoff: Int64) async throws(ZooKeeperError) -> Stat? {
+        guard let stat = try await blankStat(of: path), stat.numChildren == 0 else { return nil }
+        let isMarked = stat.dataLength > 0
+        if isMarked { return stat }
+        guard stat.cversion == 0, stat.ctime <= cutoff else { return nil }
         var transaction = Transaction()
         transaction.create(path.appending(unchecked: RunOnce.lockName))
         transaction.delete(path.appending(unchecked: RunOnce.lockName))
         // After a failure, the next removal tries again.
         _ = try? await client.direct.commit(transaction)
+        return nil
     }
 
-    /// Returns the lock's `Stat` if it has never had a contender, in which case the servers do not delete it.
+    /// Returns the lock's `Stat` if it is empty. The servers do not delete it if an entry has created it, or if it has
+    /// never had a contender.
     private func unusedLock(under path: NodePath) async throws(ZooKeeperError) -> Stat? {
-        try await client.exists(path.appending(unchecked: RunOnce.lockName)).flatMap { $0.cversion == 0 ? $0 : nil }
+        try await client.exists(path.appending(unchecked: RunOnce.lockName)).flatMap { $0.numChildren == 0 ? $0 : nil }
     }
 
     /// Returns the operations that remove a path. They fail if its result changes, or if its lock has a contender.
     ///
     /// - Returns: `nil` if the path is missing, its result is too recent, or it may contain an application's data or
     ///   znodes.
-    private func deletions(for path: NodePath, writtenBy cutoff: Int64) async throws(ZooKeeperError) -> Deletion? {
+    private func deletions(for path: NodePath, writtenBy cutoff: Int64, now: Int64) async throws(ZooKeeperError)
+        -> Deletion?
+    {
         let result = path.appending(unchecked: RunOnce.resultName)
         var deletion = Deletion(operations: [], hasResult: false)
+        var startZxid: Int64?
         if let (data, stat) = try await client.getIfExists(result) {
-            guard stat.mtime <= cutoff, RunOnceRecord(data) != nil else { return nil }
-            deletion = Deletion(operations: [(result, stat.version)], hasResult: true)
+            guard stat.mtime <= cutoff, let record = RunOnceRecord(data) else { return nil }
+            if record.kind == .started { startZxid = stat.czxid }
+            if honorsTimeToLive, let timeToLive = record.timeToLive, now - stat.mtime <= timeToLive { return nil }
+            deletion = Deletion(
+                operations: [(result, stat.version)], hasResult: true,
+                isCounted: record.kind != .started || record.fingerprint != nil)
         }
         guard let folder = try await blankStat(of: path) else { return nil }
         // A keeper is an empty child that keeps the servers from deleting a container. It does not prevent a removal.
@@ -162,7 +184,7 @@ struct ResultRemoval: Sendable {
         }
         let childrenBesidesResult = Int(folder.numChildren) - deletion.operations.count
         switch childrenBesidesResult {
-        case 0 where deletion.hasResult: break
+        case 0 where deletion.hasResult || folder.dataLength > 0: break
         case 1:
             let lock = path.appending(unchecked: RunOnce.lockName)
             guard let (data, stat) = try await client.getIfExists(lock) else {
@@ -174,10 +196,13 @@ struct ResultRemoval: Sendable {
             // An empty znode with the lock's name could be an application's, unless there is a result next to it.
             let isDisposable = ParentData(data).isDisposable(data) || (PathMark.isBlank(data) && deletion.hasResult)
             let isEphemeral = stat.ephemeralOwner != 0
-            guard !isEphemeral, isDisposable else { return nil }
+            guard !isEphemeral, isDisposable, stat.numChildren == 0 else { return nil }
             deletion.operations.append((lock, stat.version))
         default: return nil
         }
+        // The creator of a start record can delete it without the fence, and a new result can get the same version. That
+        // creator has left for good if the record has outlasted the empty queue.
+        if let startZxid, try await client.exists(result)?.czxid != startZxid { return nil }
         deletion.operations.append((path, folder.version))
         return deletion
     }
@@ -201,7 +226,7 @@ struct ResultRemoval: Sendable {
             for (path, version) in operations { transaction.delete(path, version: version) }
             do throws(ZooKeeperError) {
                 _ = try await client.direct.commit(fence.guard(transaction))
-                return deletions.count(where: \.hasResult)
+                return deletions.count(where: \.isCounted)
             } catch {
                 // A repeated transaction could delete a recreated result, so leave these to the next call.
                 if error.isRetriable {

@@ -11,8 +11,11 @@ extension RunOnce {
     /// Looks for a result that a previous holder has stored. If there is none, checks that the quota and the ACL will
     /// let the body's end be recorded. A call with a fingerprint checks by storing it. Any other makes a dry run of
     /// writing the *marker*, the `.finished` record that stands in for a result that cannot be stored.
+    ///
+    /// An entry that has created the path has already done all of that.
     func prepare(_ call: Call, _ plan: CallPlan, _ lease: Lease) async throws -> Preparation {
         if let bytes = call.localResult { return .hasResult(bytes) }
+        if let started = startRecord(createdWith: lease) { return .mayCompute(replacing: started) }
         // A call that does not wait for other processes still needs some time for the responses of the servers.
         let deadline = plan.waits ? plan.deadline : .now + client.responseLimit
         func step<Value>(_ request: () async throws(ZooKeeperError) -> Value) async throws(LockError) -> Value {
@@ -21,11 +24,6 @@ extension RunOnce {
             return try await plan.retry(with: client, on: path, holding: lease, request)
         }
 
-        let wasMissingAtFirstRead = call.evaluator.baseline == RunOnceSnapshot.missing.zxid
-        if wasMissingAtFirstRead, fingerprint == nil {
-            let isMissing = try await step { () async throws(ZooKeeperError) in try await isMissingWithRoom(lease) }
-            if isMissing { return .mayCompute(replacing: .missing) }
-        }
         while true {
             let snapshot = try await step(readResultForWriting)
             let decision = try await step { () async throws(ZooKeeperError) in
@@ -34,8 +32,7 @@ extension RunOnce {
             if let value = try value(of: decision) { return .hasResult(value) }
             guard fingerprint != nil else {
                 // If the snapshot is out of date, an invalidation has intervened, and the result will not be stored.
-                _ = try await step { () async throws(ZooKeeperError) in try await tryMarker(replacing: snapshot, lease)
-                }
+                try await step { () async throws(ZooKeeperError) in try await tryMarker(replacing: snapshot, lease) }
                 return .mayCompute(replacing: snapshot)
             }
             let started = try await step { () async throws(ZooKeeperError) in
@@ -47,38 +44,24 @@ extension RunOnce {
         }
     }
 
-    /// Tries the marker in place of a read, which saves a new key one round trip.
-    private func isMissingWithRoom(_ lease: Lease) async throws(ZooKeeperError) -> Bool {
-        do {
-            return try await tryMarker(replacing: .missing, lease)
-        } catch  where error.code == .notAuthorized {
-            // The servers check the permission first, so there may be a result that this client can read.
-            return false
-        }
-    }
-
     /// Tries the write of the marker without executing it, so that a body does not start unless the quota and the ACL
     /// allow its end to be recorded.
-    ///
-    /// - Returns: `false` if `snapshot` is out of date or the lease's znode is missing.
-    private func tryMarker(replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(ZooKeeperError) -> Bool {
-        let marker = makeRecord(.finished, run: RandomUUID.next())
+    private func tryMarker(replacing snapshot: RunOnceSnapshot, _ lease: Lease) async throws(ZooKeeperError) {
+        let marker = makeRecord(.finished, replacing: snapshot)
         var trial = transaction(storing: marker, replacing: snapshot, lease, usesPlaceholder: false)
         let failingIndex = trial.operations.count
         // This check always fails, so nothing changes and no waiter wakes. Reaching it shows the write would work.
         trial.check(result, version: .max)
         do {
             _ = try await client.direct.commit(trial)
-            return false
         } catch {
             switch (error.code, error.failedOperation) {
-            case (_, failingIndex): return true
+            case (_, failingIndex): break
             // The caller's next step throws the loss.
             case (.noNode, Self.leaseCheckIndex): _ = lease.recordDeletedNode()
             case (.nodeExists, _), (.badVersion, _), (.noNode, _): break
             default: throw error
             }
-            return false
         }
     }
 
@@ -100,11 +83,11 @@ extension RunOnce {
     func recordStart(replacing snapshot: RunOnceSnapshot, _ lease: Lease, usesPlaceholder: Bool)
         async throws(ZooKeeperError) -> RunOnceSnapshot?
     {
-        let record = makeRecord(.started, run: RandomUUID.next())
+        let record = makeRecord(.started, replacing: snapshot)
         let write = transaction(storing: record, replacing: snapshot, lease, usesPlaceholder: usesPlaceholder)
         do {
             guard let stat = try await client.direct.commit(write).firstStat else { return nil }
-            return RunOnceSnapshot(record, stat)
+            return RunOnceSnapshot(data: record, stat)
         } catch {
             switch (error.code, error.failedOperation) {
             // The caller's next read throws the loss.

@@ -5,7 +5,7 @@ import _ZooKeeperMutex
 final class RunOnceCalls: Sendable {
     /// The calls for one path that have found no valid result.
     final class Group: Sendable {
-        /// Resolves when one of the calls has had to wait for the lock.
+        /// Resolves when one of the calls has had to wait for the lock, or has been granted it.
         let contention = Promise<Void>()
         /// The latest result that one of the calls has computed, and when that computation began.
         let latest = Locked<(bytes: [UInt8], start: ContinuousClock.Instant, fingerprint: [UInt8]?)?>(nil)

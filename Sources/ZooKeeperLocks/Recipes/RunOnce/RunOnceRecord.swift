@@ -16,7 +16,10 @@ struct RunOnceRecord: Hashable, Sendable {
         /// take this record for another application's data instead, and fail.
         case finished
         case failure(String)
-        /// A body with a fingerprint has started. It is stored as an invalidation with that field, which 0.9.2 ignores.
+        /// A body is about to start, or has started.
+        ///
+        /// It is stored as an invalidation with an extra field, which 2.0.0 ignores. That release writes it only with a
+        /// fingerprint, and without that field.
         case started
         /// The previous result or failure is no longer valid.
         case invalidated
@@ -32,11 +35,13 @@ struct RunOnceRecord: Hashable, Sendable {
     var owner: Owner?
     /// The fingerprint of the call that wrote the record. An invalidation has none.
     var fingerprint: [UInt8]?
+    /// The time to live of that call in milliseconds, before which no ``ResultStore`` deletes the record.
+    var timeToLive: Int64?
 
     /// Whether the record rejects other fingerprints. That of a superseded result only selects the waiters that receive it.
     var reservesPath: Bool { if case .superseded = kind { false } else { fingerprint != nil } }
 
-    private struct Header: Codable {
+    private struct Header: Decodable {
         var kind: String?
         var finished: Bool?
         var run: String
@@ -44,6 +49,8 @@ struct RunOnceRecord: Hashable, Sendable {
         var failure: String?
         var basis: Int64?
         var fingerprint: Data?
+        var started: Bool?
+        var timeToLive: Int64?
     }
 
     init(_ kind: Kind, run: String, owner: Owner?, fingerprint: [UInt8]? = nil) {
@@ -64,7 +71,7 @@ struct RunOnceRecord: Hashable, Sendable {
         case "invalidated":
             if let basis = header.basis {
                 kind = .superseded(Array(data[(end + 1)...]), basis: basis)
-            } else if header.fingerprint != nil {
+            } else if header.started == true || header.fingerprint != nil {
                 kind = .started
             } else {
                 kind = .invalidated
@@ -74,6 +81,19 @@ struct RunOnceRecord: Hashable, Sendable {
         run = header.run
         owner = header.owner
         fingerprint = header.fingerprint.map { [UInt8]($0) }
+        timeToLive = header.timeToLive
+    }
+
+    /// How every release begins a result without a fingerprint, because the fields are sorted.
+    private static let plainValuePrefix: [UInt8] = Array(#"{"kind":"value","owner":{"entered":"#.utf8)
+
+    /// Parses only the kind of a result without a fingerprint, and returns `nil` for any other data. Decoding the rest of
+    /// the header would be the most expensive part of a cache hit.
+    init?(plainValue data: [UInt8]) {
+        guard data.starts(with: Self.plainValuePrefix), let end = data.firstIndex(of: UInt8(ascii: "\n")) else {
+            return nil
+        }
+        self.init(.value(Array(data[(end + 1)...])), run: "", owner: nil)
     }
 
     private static func header(of data: [UInt8]) -> (header: Header, end: Int)? {
@@ -88,27 +108,48 @@ struct RunOnceRecord: Hashable, Sendable {
     /// kind of record that only a later version understands.
     static func mayReplace(_ data: [UInt8]) -> Bool { data.isEmpty || header(of: data) != nil }
 
-    var data: [UInt8] {
-        var header = Header(kind: "invalidated", run: run, owner: owner, fingerprint: fingerprint.map { Data($0) })
-        var payload: [UInt8] = []
-        switch kind {
-        case .value(let bytes):
-            header.kind = "value"
-            payload = bytes
-        case .finished:
-            header.kind = nil
-            header.finished = true
-        case .failure(let description):
-            header.kind = "failure"
-            header.failure = description
-        case .superseded(let bytes, let basis):
-            header.basis = basis
-            payload = bytes
-        case .started, .invalidated: break
+    /// Returns the stored form of a record. `JSONEncoder` would cost more than the servers' share of a new result.
+    ///
+    /// - Parameters:
+    ///   - run: A UUID.
+    ///   - owner: The JSON of an ``Owner``.
+    ///   - length: The length to which a shorter record is padded with spaces.
+    static func data(
+        _ kind: Kind, run: String, owner: [UInt8], fingerprint: [UInt8]? = nil, timeToLive: Int64? = nil,
+        paddedTo length: Int = 0
+    ) -> [UInt8] {
+        var data: [UInt8] = []
+        data.reserveCapacity(owner.count + 160)
+        func add(_ parts: String...) {
+            for part in parts { part.withBytes { data += $0 } }
         }
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        // The header contains only strings and numbers, so encoding cannot fail.
-        return ((try? encoder.encode(header)).map { [UInt8]($0) } ?? []) + [UInt8(ascii: "\n")] + payload
+        add("{")
+        if case .superseded(_, let basis) = kind { add(#""basis":"#, String(basis), ",") }
+        // Encoding a string cannot fail.
+        if case .failure(let text) = kind, let json = try? JSONEncoder().encode(text) {
+            add(#""failure":"#, String(decoding: json, as: UTF8.self), ",")
+        }
+        if let fingerprint { add(#""fingerprint":""#, Data(fingerprint).base64EncodedString(), #"","#) }
+        switch kind {
+        case .finished: add(#""finished":true,"owner":"#)
+        case .value: add(#""kind":"value","owner":"#)
+        case .failure: add(#""kind":"failure","owner":"#)
+        case .started, .invalidated, .superseded: add(#""kind":"invalidated","owner":"#)
+        }
+        data += owner
+        add(#","run":""#, run, "\"")
+        if case .started = kind { add(#","started":true"#) }
+        if let timeToLive { add(#","timeToLive":"#, String(timeToLive)) }
+
+        let payload: [UInt8] =
+            switch kind {
+            case .value(let bytes), .superseded(let bytes, _): bytes
+            case .finished, .failure, .started, .invalidated: []
+            }
+        let end = "}\n"
+        data += repeatElement(UInt8(ascii: " "), count: max(0, length - data.count - end.utf8.count - payload.count))
+        add(end)
+        data += payload
+        return data
     }
 }

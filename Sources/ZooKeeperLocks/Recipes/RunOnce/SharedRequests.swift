@@ -23,17 +23,17 @@ final class SharedRequests<Value: Sendable>: Sendable {
     func perform(_ operation: String, on path: NodePath, with client: ZooKeeperClient, _ request: @escaping Request)
         async throws(ZooKeeperError) -> Value
     {
-        let call = Call()
-        let isFirst = waiting.withLock { waiting in
+        let queued = waiting.withLock { waiting -> Call? in
             // A path has an entry, even an empty one, for as long as it has a request in flight.
-            if let entry = waiting.index(forKey: path) {
-                waiting.values[entry].append(call)
-                return false
+            guard let entry = waiting.index(forKey: path) else {
+                waiting[path] = []
+                return nil
             }
-            waiting[path] = []
-            return true
+            let call = Call()
+            waiting.values[entry].append(call)
+            return call
         }
-        if isFirst {
+        guard let call = queued else {
             defer { sendNext(request, for: path, with: client) }
             return try await request()
         }
@@ -58,9 +58,9 @@ final class SharedRequests<Value: Sendable>: Sendable {
     /// Sends one request for all calls that are still waiting, if there are any.
     private func sendNext(_ request: @escaping Request, for path: NodePath, with client: ZooKeeperClient) {
         let calls = waiting.withLock { waiting in
-            let calls = waiting[path, default: []].filter { $0.wait.interruption == nil }
+            let calls = (waiting.removeValue(forKey: path) ?? []).filter { $0.wait.interruption == nil }
             // An empty entry shows later calls that a request is in flight.
-            waiting[path] = calls.isEmpty ? nil : []
+            if !calls.isEmpty { waiting[path] = [] }
             return calls
         }
         guard !calls.isEmpty else { return }

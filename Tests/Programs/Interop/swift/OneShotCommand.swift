@@ -33,6 +33,12 @@ struct OneShotCommand {
         case once
         /// Like `once`, but the result is too large. It prints whether the body has run.
         case overflow
+        /// Like `once`, but the body reports that it is computing, and returns only when the worker is resumed.
+        case compute
+        /// Reports whether another worker is computing the result, and is then like `once`.
+        case follow
+        /// Like `request`, but the session ends during the body.
+        case crash
         /// Invalidates the stored result so that the next caller recomputes it.
         case invalidate
         /// Computes the text as the result, but invalidates it during that computation.
@@ -131,6 +137,23 @@ struct OneShotCommand {
         case .once:
             let result = try await client.runOnce(path).value { _ in Array(text.utf8) }
             await report(String(decoding: result, as: UTF8.self))
+        case .compute:
+            let result = try await client.runOnce(path).value { _ in
+                await report("computing")
+                return Array(text.utf8)
+            }
+            await report(String(decoding: result, as: UTF8.self))
+        case .follow:
+            let early = try? await client.runOnce(path).value(timeout: .milliseconds(200)) { _ in Array(text.utf8) }
+            await report(early == nil ? "waits" : "does not wait")
+            let result = try await client.runOnce(path).value { _ in Array(text.utf8) }
+            await report(String(decoding: result, as: UTF8.self))
+        case .crash:
+            _ = try? await client.runOnce(path + "/key").value { _ in
+                await client.close()
+                throw CancellationError()
+            }
+            await report("crashed")
         case .overflow:
             var hasRun = false
             _ = try? await client.runOnce(path).value { _ in

@@ -15,6 +15,8 @@ import ZooKeeper
             try await ensemble.with { other, _ in
                 let successor = Promise<Task<Void, any Error>>()
                 let isHolding = Counter()
+                // The contender of a new result has a placeholder instead of a witness, so no server omits it.
+                if recipe == .runOnce { try await client.ensureExists(recipe.queue()) }
                 try await recipe.run(on: client) { lease in
                     for node in lease.contender.nodes { await ensemble.omit(node) }
                     let error = await #expect(throws: LockError.self) {

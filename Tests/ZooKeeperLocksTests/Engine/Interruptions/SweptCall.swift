@@ -235,10 +235,25 @@ extension SweptCall {
         try await p.client.lock("/r/result/lock").withLock { try await p.hold($0) }
     }
 
+    /// An entry can create a result's path only if its parent exists.
+    private static let createParent: Step = { _ = try await $0.client.create("/r") }
+
     private static let storeResult: Step = { p in _ = try await p.client.runOnce("/r/result").value { _ in [0] } }
 
     private static let results: [SweptCall] = [
         SweptCall("result", call: compute()),
+        SweptCall("new result", prepare: createParent, call: compute()),
+        SweptCall("new result with a fingerprint", prepare: createParent, call: compute(fingerprint: "request")),
+        SweptCall("new result that cannot be stored", prepare: createParent, call: computeUnencodable),
+        SweptCall("new result whose body fails", rival: compute(), prepare: createParent) { p in
+            struct Declined: Error {}
+            do {
+                try await p.client.runOnce("/r/result").run(timeout: p.timeout) { lease in
+                    try await p.hold(lease)
+                    throw Declined()
+                }
+            } catch is Declined {}
+        },
         SweptCall("result behind a lock", earlierHolder: lockResult, call: compute()),
         SweptCall("result with a fingerprint", earlierHolder: lockResult, call: compute(fingerprint: "request")),
         SweptCall("result that cannot be stored", call: computeUnencodable),
@@ -251,6 +266,12 @@ extension SweptCall {
         },
         SweptCall("removal of a result", rival: compute(), prepare: storeResult) {
             _ = try await $0.client.removeRunOnceResults(under: "/r", olderThan: .zero)
+        },
+        SweptCall("step of a store's sweep", rival: compute(), prepare: storeResult) { p in
+            // A position at the start of time makes the step due.
+            await SweepPosition(under: try NodePath("/r"), p.client).write(0)
+            let store = try p.client.resultStore("/r", timeToLive: .nanoseconds(1))
+            _ = try await store.runOnce("result").sweep?.step(on: p.client) { false }
         },
     ]
 }

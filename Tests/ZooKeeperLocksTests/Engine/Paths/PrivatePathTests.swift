@@ -37,6 +37,8 @@ import ZooKeeperTestKit
             },
         ]
 
+    static let recipesThatLeaveTheirPath = recipes.filter { $0.testDescription != "\(PathRecipe.failedRunOnce)" }
+
     private static var login: ZooKeeperClient.Configuration {
         var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "shop", password: "secret")]
@@ -61,14 +63,16 @@ import ZooKeeperTestKit
     }
 
     /// Earlier calls let the client skip the listing.
-    @Test(arguments: recipes) func pathOfAPublicLockInConstantUseIsRejected(recipe: Recipe) async throws {
+    @Test(arguments: recipesThatLeaveTheirPath) func pathOfAPublicLockInConstantUseIsRejected(recipe: Recipe)
+        async throws
+    {
         try await ensemble.with(Self.login) { client, _ in
             for _ in 0..<20 { try await recipe.run(client, [.open]) {} }
             try await expectRejection(recipe, client)
         }
     }
 
-    @Test(arguments: recipes) func checkThatFailsIsRepeated(recipe: Recipe) async throws {
+    @Test(arguments: recipesThatLeaveTheirPath) func checkThatFailsIsRepeated(recipe: Recipe) async throws {
         for verdict in [InterceptedEnsemble.Interceptor.Verdict.reject(.throttled), .lose] {
             try await InterceptedEnsemble().with(Self.login) { client, interceptor in
                 try await recipe.run(client, [.open]) {}

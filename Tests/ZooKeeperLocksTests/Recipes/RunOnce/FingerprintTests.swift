@@ -117,7 +117,7 @@ import _ZooKeeperMutex
 
     @Test func resultThatWasInvalidatedDuringItsBodyReachesNoOtherRequest() async throws {
         let record = RunOnceRecord(.superseded([1], basis: 5), run: "1", owner: nil, fingerprint: [1])
-        let snapshot = RunOnceSnapshot(record.data, Stat())
+        let snapshot = RunOnceSnapshot(record, Stat())
         for (fingerprint, decision) in [([1], .value([1])), ([2], .compute)] as [([UInt8], RunOnceEvaluator.Decision)] {
             let evaluator = RunOnceEvaluator(baseline: 0, fingerprint: fingerprint)
             let call = RunOnce.Call(evaluator: evaluator, group: .init(), start: .now - .seconds(1))
@@ -167,8 +167,9 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test func firstCallCostsOneMoreWriteAndAStoredResultOneRead() async throws {
+    @Test func fingerprintCostsNoFurtherRequest() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
+            try await client.ensureExists(once(client, "a").path.parent ?? .root)
             let requests = Recorder<String>()
             interceptor.setRule { request in
                 if case .get(let path, _) = request, path.name == "result" { requests.append("get") }
@@ -176,7 +177,7 @@ import _ZooKeeperMutex
                 return .forward
             }
             for _ in 0..<2 { try await once(client, "a").run { _ in requests.append("body") } }
-            #expect(requests.all == ["get", "get", "write", "body", "write", "get"])
+            #expect(requests.all == ["get", "write", "body", "write", "get"])
         }
     }
 

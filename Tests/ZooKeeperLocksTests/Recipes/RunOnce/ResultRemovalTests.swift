@@ -39,7 +39,7 @@ import ZooKeeperTestKit
                 let once = try client.runOnce("/keys/a")
                 try await client.create("/keys")
                 try await once.run { _ in }
-                interceptor.setRule { $0.operations.contains(.delete(once.result, version: 0)) ? .pause : .forward }
+                interceptor.setRule { $0.deletesAtAnyVersion(once.result) ? .pause : .forward }
                 let removal = Task { try await slow.removeRunOnceResults(under: "/keys", olderThan: .zero) }
                 try await waitUntil { !interceptor.held.isEmpty }
                 if isRecreated {
@@ -52,6 +52,32 @@ import ZooKeeperTestKit
                 interceptor.resume()
                 #expect((try? await removal.value) == (isRecreated ? nil : 0))
                 try await slow.sync(.root)
+                #expect(try await once.current() == [2])
+            }
+        }
+    }
+
+    /// A failed body deletes its own start record, and a new result can then have that record's version.
+    @Test func removalKeepsAResultThatReplacesTheStartRecordThatItHasRead() async throws {
+        struct Declined: Error {}
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { slow, interceptor in
+            try await ensemble.with { client, _ in
+                try await client.create("/keys")
+                let once = try client.runOnce("/keys/a", options: .init(timeToLive: .seconds(3600)))
+                var removal: Task<Int, any Error>?
+                try? await once.run { _ in
+                    interceptor.setRule { if case .exists(once.path, _) = $0 { .pause } else { .forward } }
+                    removal = Task.detached { try await slow.removeRunOnceResults(under: "/keys", olderThan: .zero) }
+                    try await waitUntil { !interceptor.held.isEmpty }
+                    throw Declined()
+                }
+                // In an existing path, the result is created and then set, like a start record.
+                try await client.create(once.path)
+                _ = try await once.value { _ in [2] }
+                try await waitUntil { try await client.children(once.path) == ["result"] }
+                interceptor.resume()
+                #expect(try await removal?.value == 0)
                 #expect(try await once.current() == [2])
             }
         }
@@ -75,7 +101,7 @@ import ZooKeeperTestKit
                 try await client.delete(lock)
                 // A caller arrives just before the transaction that no longer deletes the lock.
                 let result = try NodePath("/keys/b/result")
-                interceptor.resume { $0.operations.contains(.delete(result, version: 0)) ? .pause : .forward }
+                interceptor.resume { $0.deletesAtAnyVersion(result) ? .pause : .forward }
                 try await waitUntil(within: .seconds(30)) { !interceptor.held.isEmpty }
                 let lease = isUsedAgain ? try await client.lock(lock).acquire() : nil
                 interceptor.resume()
@@ -129,7 +155,7 @@ import ZooKeeperTestKit
             await #expect(throws: LockError.self) {
                 try await client.removeRunOnceResults(under: "/keys", olderThan: .zero)
             }
-            #expect(attempts.all.contains(.delete(result, version: 0)) && attempts.all.count < 30 * 8)
+            #expect(Request.commit(attempts.all).deletesAtAnyVersion(result) && attempts.all.count < 30 * 8)
         }
     }
 
@@ -145,7 +171,7 @@ import ZooKeeperTestKit
                 slowRequests.setRule {
                     $0.entryCount > 0
                         ? .reject(.quotaExceeded)
-                        : $0.operations.contains(.delete(once.result, version: 0)) ? .pause : .forward
+                        : $0.deletesAtAnyVersion(once.result) ? .pause : .forward
                 }
                 let removal = Task { try await slow.removeRunOnceResults(under: "/keys", olderThan: .zero) }
                 try await waitUntil { !slowRequests.held.isEmpty }

@@ -17,14 +17,17 @@ import ZooKeeperTestKit
         try await ensemble.with { other in
             for round in UInt8(0)..<30 {
                 try await ensemble.with { client in
-                    let watch = try await other.existsAndWatch(NodePath("/cache-\(round)/result")).watch
-                    let expiry = Task {
-                        _ = try await watch.event()
-                        try await ensemble.expireSession(of: client)
+                    var expiry: Task<Void, any Error>?
+                    let result = try await client.runOnce("/cache-\(round)").value { _ in
+                        let watch = try await other.existsAndWatch(NodePath("/cache-\(round)/result")).watch
+                        expiry = Task.detached {
+                            _ = try await watch.event()
+                            try await ensemble.expireSession(of: client)
+                        }
+                        return [round]
                     }
-                    let result = try await client.runOnce("/cache-\(round)").value { _ in [round] }
                     #expect(result == [round])
-                    _ = await expiry.result
+                    _ = await expiry?.result
                 }
             }
         }
@@ -63,8 +66,8 @@ import ZooKeeperTestKit
             // No result came from a caller whose lease had expired. Such results have a third byte.
             #expect(results.all.allSatisfy { $0.count == 2 }, comment)
             let after = try await once.readResult()
-            // Exactly one result was published. In the first generation, that write creates the znode.
-            #expect(after.version == before.version + 1, comment)
+            // Exactly one result was published. In the first generation, it replaces a start record, unless the path existed.
+            #expect(generation == 0 ? [0, 2].contains(after.version) : after.version == before.version + 1, comment)
             #expect(try await once.current() == results.all.first, comment)
             try await once.invalidate()
         }

@@ -6,13 +6,25 @@ import ZooKeeper
 @Suite struct RunOnceRecordTests {
     private static let owner = Owner(host: "h", pid: 1, label: "a\nb", entered: 2)
 
-    @Test(arguments: [
-        RunOnceRecord.Kind.value([]), .value([10, 0, 255, 10]), .failure("line\nline"), .failure(""), .invalidated,
-        .finished,
-    ])
-    func recordRoundTrips(_ kind: RunOnceRecord.Kind) {
-        let record = RunOnceRecord(kind, run: "r", owner: Self.owner)
-        #expect(RunOnceRecord(record.data) == record)
+    @Test(
+        arguments: [
+            RunOnceRecord.Kind.value([]), .value([10, 0, 255, 10]), .failure("line\nline"), .failure(""), .invalidated,
+            .finished, .started, .superseded([1, 10], basis: 7),
+        ], [0, 300])
+    func recordRoundTrips(_ kind: RunOnceRecord.Kind, paddedTo length: Int) {
+        for fingerprint in [nil, [0, 255, 34] as [UInt8]] {
+            var record = RunOnceRecord(kind, run: "r", owner: Self.owner, fingerprint: fingerprint)
+            record.timeToLive = fingerprint.map { _ in 5000 }
+            let data = RunOnceRecord.data(
+                kind, run: "r", owner: Self.owner.data, fingerprint: fingerprint, timeToLive: record.timeToLive,
+                paddedTo: length)
+            #expect(length == 0 || data.count == length)
+            // An invalidation never has a fingerprint.
+            guard kind != .invalidated || fingerprint == nil else { continue }
+            #expect(RunOnceRecord(data) == record)
+            #expect(RunOnceSnapshot(data: data, Stat()).record?.kind == kind)
+            #expect(RunOnceSnapshot(data: data, Stat()).record?.fingerprint == fingerprint)
+        }
     }
 
     @Test(arguments: ["", "\n", "{}\n", "text", #"{"kind":"other","run":"r"}"# + "\n", #"{"run":"r"}"# + "\n"])

@@ -70,14 +70,14 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test func callForANewPathTakesSevenWritesAndLeavesOnlyItsResult() async throws {
+    @Test func callForANewPathTakesOneReadAndTwoWritesAndLeavesOnlyItsResult() async throws {
         try await with { once in
             // A session's first path also needs the anchor of its ACL.
             try await once.client.runOnce("/earlier").run { _ in }
             requests.removeAll()
             try await once.run { _ in }
-            let heartbeats = requests.all.count { if case .check = $0.operations.last { true } else { false } }
-            #expect(requests.all.count(where: \.isWrite) - heartbeats == 7)
+            #expect(requests.all.count(where: \.changesZnodes) == 2)
+            #expect(requests.all.filter { !$0.isWrite }.map(\.path) == [once.result])
             let children = try await once.client.children(once.path)
             #expect(children == ["result"])
         }
@@ -183,7 +183,7 @@ import _ZooKeeperMutex
                 try? await client.runOnce("/once", options: .init(failure: .share)).run { _ in
                     call = Task.detached { try await waiter.run { _ in Issue.record("the outcome is stored") } }
                     try await waitUntil {
-                        requests.all.contains { if case .children(waiter.path, _?) = $0 { true } else { false } }
+                        requests.all.contains { if case .get(waiter.result, _?) = $0 { true } else { false } }
                     }
                     try await waiter.client.sync(.root)
                     earlier = requests.all.count

@@ -27,9 +27,6 @@ struct Reservation: Sendable {
         return delay
     }
 
-    /// Returns whether the session has admitted no other call for the lock with this hash.
-    func isOnlyCall(for lock: Int) -> Bool { admission.state.withLock { $0.queue.locks[lock]?.count == 1 } }
-
     /// How long the session's most recent write took.
     var writeLatency: Duration? {
         var latency: Duration?

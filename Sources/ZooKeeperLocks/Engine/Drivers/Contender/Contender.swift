@@ -109,9 +109,9 @@ final class Contender: Sendable {
 
     /// Ends the wait or the lease, depending on the stage of the client's shutdown.
     func handleClientShutdown(_ stage: ShutdownStage) {
-        if ticket.plan.ends(at: stage) { abandonWait(.shuttingDown) }
+        if ticket.ends(at: stage) { abandonWait(.shuttingDown) }
         onReport?(.clientShuttingDown)
-        if stage == .closing { driver.endLease(.clientClosed) }
+        if stage == .closing, !configuration.isHousekeeping { driver.endLease(.clientClosed) }
     }
 
     /// Records the outcome of the wait. Later outcomes are ignored.

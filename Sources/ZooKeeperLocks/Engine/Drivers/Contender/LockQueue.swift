@@ -52,7 +52,9 @@ final class LockQueue: Sendable {
         parentHash = nil
         self.client = client
         settings = Settings(configuration, policy, parentData: parentData)
-        metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
+        metrics =
+            configuration.isHousekeeping
+            ? nil : LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
         // An election's observers only read, and its candidates record their need when they enter.
         if configuration.recipe != .election { client.leaseDemand.recordNeed() }
     }

@@ -25,9 +25,10 @@ struct QueueConfiguration: Sendable {
     var bodyIsService = false
     /// Whether the parent of the queue's path belongs to the same recipe, and is therefore created with the same ACL.
     var isWithinRecipe = false
-    /// Whether the queue is rarely used twice. A contender then creates its path ahead of the entry, and deletes it with
-    /// the release.
-    var isSingleUse = false
+    /// Whether the queue's path is deleted after use, like that of a key.
+    var pathIsTemporary = false
+    /// The operations that one call of a recipe adds to its entry and its release.
+    var recipeWrites: RecipeWrites?
     var expectsBusyQueue = false
     /// Returns the data for a path that is missing or empty, if that depends on other znodes.
     var readInitialData: (@Sendable () async throws(ZooKeeperError) -> [UInt8])?
@@ -35,6 +36,9 @@ struct QueueConfiguration: Sendable {
     var keyedParent: NodePath?
     /// Whether a call lasts as long as its service. It is admitted first, and outlasts the client's limits.
     var isLongRunning = false
+    /// Whether the library takes the lock for its own cleanup, which ends by itself soon after a shutdown has begun.
+    /// The shutdown waits for it, and it has no metrics and logs no loss.
+    var isHousekeeping = false
     /// Whether all calls wait for the same result, so that one waiter in the queue is enough.
     var sharesResult = false
     /// Only for metrics and logs.
@@ -43,7 +47,7 @@ struct QueueConfiguration: Sendable {
 
     /// The policy of an exclusive lock with these settings.
     var exclusivePolicy: QueuePolicy {
-        QueuePolicy(claim: .exclusive, naming: naming, pathIsTemporary: keyedParent != nil)
+        QueuePolicy(claim: .exclusive, naming: naming, pathIsTemporary: pathIsTemporary)
     }
 
     /// Checks the settings and the path of a recipe.

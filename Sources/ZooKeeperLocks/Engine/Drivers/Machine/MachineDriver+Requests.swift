@@ -21,7 +21,7 @@ extension MachineDriver {
         for queue in 0..<queueCount { entry.services.writes.flush(path(ofQueue: queue), in: entry.session) }
         if access == .direct(createsPathAhead: true) { createPathsAhead(entry) }
         entry.session.submit(request, deadline: deadline, owner: entry, handler: handler)
-        if !access.createsPath, configuration.keyedParent != nil { readKeyPaths(entry) }
+        if !access.createsPath, configuration.pathIsTemporary { readKeyPaths(entry) }
     }
 
     /// Records what a create has shown about a queue. Returns `true` only if the contender is known to be first in it.

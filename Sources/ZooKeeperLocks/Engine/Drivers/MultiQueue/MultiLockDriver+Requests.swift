@@ -41,7 +41,7 @@ extension MultiLockDriver {
     private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int: Int32], _ first: [Int], _ entry: Entry)
     {
         // After a failure, the release is repeated without the paths, which only a waiting caller can rely on.
-        let mayDeletePaths = configuration.keyedParent != nil && configuration.awaitsRelease
+        let mayDeletePaths = configuration.pathIsTemporary && configuration.awaitsRelease
         if mayDeletePaths, withCore({ $0.machine.exitReason == .released && !$0.machine.hasWaited }) {
             let keyPaths = beginDeletingKeyPaths(entry)
             if !keyPaths.isEmpty { return removeAll(nodes, with: keyPaths, entry) }

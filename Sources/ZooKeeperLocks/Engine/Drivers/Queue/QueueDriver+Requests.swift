@@ -68,16 +68,18 @@ extension QueueDriver {
             let hasFoundPath = exchange(&core.driverState.hasFoundKeyPath, with: false)
             return QueueAccess.entry(of: core.machine, expectsKeyPath: expectsKeyPath || hasFoundPath)
         }
-        if configuration.isSingleUse, case .direct = access { createSingleUsePaths(entry) }
+        let creation = access.createsPath ? configuration.recipeWrites?.beginCreation(prefix: prefix) : nil
         let write = QueueWrite(
             path: path,
-            kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath))
+            kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath),
+            joining: creation)
         switch access {
         case .grouped(let createsPath):
             // A closure that captures only the entry needs no allocation.
             var handler: GroupCommitDriver.Handler = { entry.driver.created($0, .grouped(createsPath: false), entry) }
             if createsPath { handler = { entry.driver.created($0, .grouped(createsPath: true), entry) } }
-            if let privacy = checkPrivacy(of: createsPath ? [] : paths, entry) {
+            // An entry that creates all of the recipe's paths gives them its own ACL.
+            if creation == nil, let privacy = checkPrivacy(of: createsPath ? [] : paths, entry) {
                 handler = { entry.driver.created($0, access, needsListing: privacy.verdict != .closed, entry) }
             }
             entry.services.writes.submit(
@@ -98,79 +100,16 @@ extension QueueDriver {
         if case .success(let outcome) = result, case .created(let own) = outcome.response, let node = outcome.node {
             withCore { $0.driverState.created = (own.name, node) }
         }
-        let finding = QueueAccess.finding(in: result, of: access, lockQueue.policy)
+        let recipeWrites = access.createsPath ? configuration.recipeWrites : nil
+        if let recipeWrites, case .success(let outcome) = result { recipeWrites.recordCreation(outcome.stat) }
+        let finding = QueueAccess.finding(in: result, of: access, isJoined: recipeWrites != nil, lockQueue.policy)
         if case .contendedKey = finding {
-            // Another session has created or deleted the key's path, so the entry failed. If it tried to create the
-            // path, the next one can expect that to exist. Otherwise it has found the path missing.
-            withCore { $0.driverState.hasFoundKeyPath = access.createsPath }
+            // Another session has created or deleted the key's path, so the entry failed. If it tried to create only
+            // that path, the next one can expect it to exist.
+            withCore { $0.driverState.hasFoundKeyPath = access.createsPath && recipeWrites == nil }
         }
         let isFirst = record(finding, in: 0, entry)
         entry.post(.created(finding.result(from: result), isFirst: isFirst && !needsListing))
-    }
-
-    /// Sends the delete of the contender's znode and its ``Witness``.
-    ///
-    /// - Parameter version: The parent's version, if the same transaction records the znode as the last head.
-    private func delete(_ name: String, recordingAt version: Int32?, _ entry: Entry) {
-        let session = entry.session
-        let isAwaited = configuration.awaitsRelease && !takesTurns
-        let exit = withCore { QueueAccess.exit(of: $0.machine, deleting: name, isAwaited: isAwaited) }
-        // A grouped delete ends an uncontended hold, so the path of a key or a single-use queue is probably unneeded.
-        if exit.isGrouped, let pathVersion = beginDeletingPath(entry) {
-            return deleteWithPath(name, pathVersion: pathVersion, entry)
-        }
-        // The fast path helps only in a queue that is used again.
-        let lastEmptiedNumber = configuration.isSingleUse ? nil : exit.emptiesThrough
-        if let lastEmptiedNumber { entry.services.fastPaths.recordDeleteSent(sequence: lastEmptiedNumber, in: path) }
-        let write = QueueWrite(path: path, kind: .leave(node: node(name)))
-        if exit.isGrouped {
-            return entry.services.writes.submit(write, in: session, timeout: client.configuration.requestTimeout) {
-                entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: lastEmptiedNumber, entry)
-            }
-        }
-        let request = QueueMachine.QueueRequest.delete(name, recordingAt: version).request(on: path, .init(acl: []))
-        session.submit(request, deadline: deadline) {
-            entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: lastEmptiedNumber, entry)
-        }
-        // Recording the last head can fail on a stale version, and a caller that has continued cannot wait for a retry.
-        // A plain delete therefore follows immediately.
-        if version != nil, !isAwaited { session.submit(write.request, deadline: deadline) { _ in } }
-    }
-
-    /// Returns the version at which a release deletes the queue's path too, or `nil` if the path stays.
-    private func beginDeletingPath(_ entry: Entry) -> Int32? {
-        guard configuration.isSingleUse else { return beginDeletingKeyPaths(entry).first?.version }
-        return withCore { $0.createdContainers.last?.path == path } ? 0 : nil
-    }
-
-    /// Deletes the contender's znodes together with the queue's path, or alone if the path must stay.
-    private func deleteWithPath(_ name: String, pathVersion: Int32, _ entry: Entry) {
-        let write = QueueWrite(path: path, kind: .leave(node: node(name), pathVersion: pathVersion))
-        let handler: GroupCommitDriver.Handler = { [self] result in
-            guard case .failure(let failure) = result else {
-                withCore { $0.createdContainers.removeAll { $0.path == path } }
-                return entry.post(.deleted(name: name, .success(())))
-            }
-            let mustKeepPath = write.hasFailedAtPath(failure)
-            cancelDeletingKeyPaths(after: failure, causedBy: mustKeepPath ? 0 : nil, entry)
-            guard mustKeepPath else { return entry.post(.deleted(name: name, .failure(failure))) }
-            submit(.delete(name), in: 0, entry) { .deleted(name: name, $0.map { _ in }) }
-        }
-        // Only a `KeyTable` limits how often a path that must stay can fail a group.
-        guard configuration.keyedParent != nil else {
-            return entry.session.submit(write.request, deadline: deadline) { handler(write.outcome(of: $0)) }
-        }
-        let timeout = client.configuration.requestTimeout
-        entry.services.writes.submit(write, in: entry.session, timeout: timeout, handler: handler)
-    }
-
-    private func deleted(
-        _ name: String, _ result: Result<Void, RequestFailure>, emptiesThrough last: Int32?, _ entry: Entry
-    ) {
-        if let last, case .success = result {
-            entry.services.fastPaths.recordDelete(sequence: last, in: path, of: entry.session, deadline: deadline)
-        }
-        entry.post(.deleted(name: name, result))
     }
 
     /// Replaces the writer's znode with a reader's. If the old znode contains a revocation request, posts that request

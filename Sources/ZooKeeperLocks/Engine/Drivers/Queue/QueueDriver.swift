@@ -30,8 +30,6 @@ final class QueueDriver: MachineDriver {
         var record: [UInt8] = []
         /// The znode that was created most recently, so that its path need not be built again.
         var created: (name: String, node: NodePath)?
-        /// Whether it has tried to create that path.
-        var hasRequestedPath: Bool = false
         /// Whether the last entry failed because the key's path exists.
         var hasFoundKeyPath: Bool = false
         /// The name under which the contender is in its session's ``SemaphoreTable``.
@@ -87,8 +85,16 @@ final class QueueDriver: MachineDriver {
     func expectsEmptyQueue(in services: SessionServices) -> Bool {
         switch QueueAccess.Predictor(lockQueue.policy) {
         case .fastPath: services.fastPaths.expectsEmptyQueue(at: path)
-        case .keyTable: services.keys.table.withLock { $0.expectsMissingPath(path, hash: lockQueue.pathHash) }
+        case .keyTable:
+            mayCreatePathInEntry
+                && services.keys.table.withLock { $0.expectsMissingPath(path, hash: lockQueue.pathHash) }
         }
+    }
+
+    /// A path that an entry creates is persistent, so a sweep must be able to find it after a crash. Any other temporary
+    /// path is a container.
+    private var mayCreatePathInEntry: Bool {
+        configuration.keyedParent != nil || configuration.recipeWrites?.creation != nil
     }
 
     func perform(_ action: consuming QueueMachine.Action, of entry: Entry?) {
@@ -101,6 +107,8 @@ final class QueueDriver: MachineDriver {
         case .grant(let own):
             guard let session = entry?.session else { return }
             finishWait(.granted(.init(own: own, claim: lockQueue.policy.claim, session: session)))
+        // The recipe's own transaction has probably deleted the znode. If it has not, the recipe reports the loss.
+        case .lose(.nodeDeleted) where configuration.recipeWrites?.isReleaseSent == true: break
         case .lose(let reason): withCore(\.contender)?.lose(reason)
         case .notifyDowngrade(let result): withCore(\.contender)?.completeDowngrade(result)
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))

@@ -6,7 +6,7 @@ import ZooKeeper
 /// one after the first delete, the second delete could pass its version check and remove the new result. A lock
 /// prevents this. In a full quota, where no znode can be created, the parent's version takes the place of the lock.
 struct RemovalFence: Sendable {
-    private static let lockName: String = "%removal"
+    static let lockName: String = "%removal"
     /// The `version` of a fence with a lease, which checks that lease instead of the parent.
     private static let unusedVersion: Int32 = -1
 
@@ -19,20 +19,31 @@ struct RemovalFence: Sendable {
     /// Runs `body` with a fence, which keeps two removals from deleting results at the same time. The fence is a lock,
     /// or the parent's version if a full quota prevents the creation of the lock's znodes.
     ///
-    /// - Returns: `nil` if the quota is full, and the parent is missing or another removal may be running.
-    static func with(under parent: NodePath, on client: ZooKeeperClient, _ body: (RemovalFence) async throws -> Int)
-        async throws -> Int?
-    {
+    /// - Parameter isHousekeeping: Whether this is a sweep in the background, which does not wait for another removal.
+    /// - Returns: `nil` if such a sweep finds the lock held, or if the quota is full, and the parent is missing or
+    ///   another removal may be running.
+    static func with<Value: Sendable>(
+        under parent: NodePath, on client: ZooKeeperClient, isHousekeeping: Bool = false,
+        _ body: (RemovalFence) async throws -> Value
+    ) async throws -> Value? {
         var configuration = QueueConfiguration(sharesResult: true, recipe: .runOnce)
-        configuration.isSingleUse = true
+        configuration.pathIsTemporary = true
+        configuration.isHousekeeping = isHousekeeping
+        configuration.isLongRunning = isHousekeeping
         let lock = try DistributedLock(parent.appending(lockName), client: client, configuration: configuration)
-        do {
-            return try await lock.withLock { lease in
-                let fence = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
-                    try await RemovalFence(holding: lease, under: parent)
-                }
-                return try await body(fence)
+        func run(holding lease: Lease) async throws -> Value {
+            let fence = try await lease.perform(on: parent) { () async throws(ZooKeeperError) in
+                try await RemovalFence(holding: lease, under: parent)
             }
+            return try await body(fence)
+        }
+        do {
+            guard isHousekeeping else { return try await lock.withLock { try await run(holding: $0) } }
+            // A shutdown would cancel a body, so the sweep has none.
+            guard let lease = try await lock.tryAcquire() else { return nil }
+            let result = await Result(awaiting: { try await run(holding: lease) })
+            await lease.release()
+            return try result.get()
         } catch LockError.session(let error) where error.code == .quotaExceeded {
             let fence = try await CallPlan.unlimited.perform(with: client, on: parent) {
                 () async throws(ZooKeeperError) in
@@ -86,6 +97,13 @@ struct RemovalFence: Sendable {
             return nil
         }
         if let stat = try await client.exists(lock), stat.numChildren != 0 { return nil }
+    }
+
+    func listChildren(on client: ZooKeeperClient) async throws(LockError) -> [String] {
+        try await CallPlan.unlimited.retry(with: client, on: parent, holding: lease) {
+            () async throws(ZooKeeperError) in
+            try await client.children(parent)
+        }
     }
 
     /// Appends the operation that fails if another removal may have begun.
