@@ -15,6 +15,7 @@ enum StoredFormat: String, CaseIterable {
     case unstoredResults = "67a7b548"
     case linksAndCommandLines = "ff1698bf"
     case exactCommandsAndEarlierPauses = "72612d0d"
+    case startRecordsAndSweeps = "a0ee928d"
 
     /// Checks everything that the commit's scenario has stored.
     func check(_ stored: RestoredFixture) async throws {
@@ -79,6 +80,9 @@ enum StoredFormat: String, CaseIterable {
         case .exactCommandsAndEarlierPauses:
             try await stored.checkExactCommands()
             try await stored.checkEarlierPause()
+        case .startRecordsAndSweeps:
+            try await stored.checkStartRecord()
+            try await stored.checkResultStore()
         }
     }
 }

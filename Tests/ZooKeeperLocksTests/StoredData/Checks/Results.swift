@@ -51,6 +51,25 @@ extension RestoredFixture {
         try await expectNoValue(once)
     }
 
+    func checkStartRecord() async throws {
+        try znode("/results/crashed")
+        let once = try await result("/results/crashed")
+        let stored = try await once.inspect().result
+        #expect(stored?.state == .started && stored?.owner?.label == "till" && stored?.hasFingerprint == false)
+        try await expectNoValue(once)
+    }
+
+    /// The recorded position is long past, so the first call starts a step, which must keep the lasting result.
+    func checkResultStore() async throws {
+        for path in ["/store", "/store/lasting"] { try znode(path) }
+        let position = try znode("/store/%sweep").data
+        let lasting = try await result("/store/lasting")
+        try await client.resultStore("/store", timeToLive: .milliseconds(1)).runOnce("brief").run { _ in }
+        try await waitUntil { try await client.exists("/store/brief") == nil }
+        #expect(try await lasting.current() == Array("receipt".utf8))
+        #expect(String(decoding: try await client.get("/store/%sweep").data, as: UTF8.self) != position)
+    }
+
     func checkResultAnchor() async throws {
         try znode("/results/%acl-0")
         try znode("/results/private/lock")
