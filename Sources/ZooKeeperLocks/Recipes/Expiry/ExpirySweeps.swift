@@ -22,7 +22,7 @@ final class ExpirySweeps: Sendable {
 
     /// How long after the start of a shutdown a step continues with further batches.
     private static let shutdownShare: Duration = .milliseconds(500)
-    /// When its requests are cancelled.
+    /// How long after the start of a shutdown the requests of a step are cancelled.
     private static let shutdownLimit: Duration = .seconds(2)
     private static let minimumPause: Duration = .milliseconds(10)
 

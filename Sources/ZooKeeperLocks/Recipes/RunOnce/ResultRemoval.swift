@@ -5,7 +5,7 @@ extension ZooKeeperClient {
     /// invalidated at least `age` ago by the servers' clock. A later call for such a path computes its result again.
     ///
     /// The method skips a path while a caller holds or awaits its lock, and any path that has other data or children. It
-    /// also removes the old paths of calls that crashed or failed. It lists `parent` in one response, which the
+    /// also removes the old paths of calls that crashed or failed, and empty paths that other recipes have created there. It lists `parent` in one response, which the
     /// SwiftNIO transport limits to 64 MiB, and then sends only a few requests at a time. Concurrent calls wait for a
     /// lock named `%removal` under `parent`, which has an open ACL. If a full quota leaves no room for that lock, the
     /// method needs the `write` permission on `parent`, and returns early if another removal is running.
@@ -67,6 +67,8 @@ struct ResultRemoval: Sendable {
     /// Whether a result stays for as long as the time to live that its own call has specified.
     private let honorsTimeToLive: Bool
     private let firstDenial = Promise<LockError>()
+    /// Resolves when a connection loss or a busy server has left some old results in place.
+    private let interruption = Promise<LockError>()
     /// Resolves when another removal has replaced one without a lock.
     private let takeover = Promise<Void>()
 
@@ -96,16 +98,16 @@ struct ResultRemoval: Sendable {
                 names = names.dropFirst(Self.maximumPaths)
             }
             if all.contains(SweepPosition.name) { await SweepPosition(under: parent, client).deleteIfLast(fence) }
-            try checkDenial()
+            if let denial = firstDenial.current { throw denial }
             return count
         }
         // `nil` means that the quota is full and either the parent is missing or another removal may be running.
         return removedCount ?? 0
     }
 
-    /// Throws if the client has lacked a permission for one of the paths.
-    func checkDenial() throws(LockError) {
-        if let denial = firstDenial.current { throw denial }
+    /// Throws if an old path remains because of an interruption or a missing permission.
+    func checkCompletion() throws(LockError) {
+        if let error = interruption.current ?? firstDenial.current { throw error }
     }
 
     /// Removes the old paths among `names`, and returns how many results it has removed.
@@ -174,7 +176,7 @@ struct ResultRemoval: Sendable {
             if honorsTimeToLive, let timeToLive = record.timeToLive, now - stat.mtime <= timeToLive { return nil }
             deletion = Deletion(
                 operations: [(result, stat.version)], hasResult: true,
-                isCounted: record.kind != .started || record.fingerprint != nil)
+                isCounted: !record.isUnused)
         }
         guard let folder = try await blankStat(of: path) else { return nil }
         // A keeper is an empty child that keeps the servers from deleting a container. It does not prevent a removal.
@@ -200,11 +202,25 @@ struct ResultRemoval: Sendable {
             deletion.operations.append((lock, stat.version))
         default: return nil
         }
-        // The creator of a start record can delete it without the fence, and a new result can get the same version. That
-        // creator has left for good if the record has outlasted the empty queue.
+        // A caller that fails deletes an unused start record without the fence, and a new result can get the same version.
+        // That needs version 0 of the path, so raise it, and then check that the record is still the one that was read.
+        var version = folder.version
+        if deletion.hasResult, !deletion.isCounted, version == 0 {
+            guard folder.czxid == startZxid, let raised = try await raiseVersion(of: path) else { return nil }
+            version = raised
+        }
         if let startZxid, try await client.exists(result)?.czxid != startZxid { return nil }
-        deletion.operations.append((path, folder.version))
+        deletion.operations.append((path, version))
         return deletion
+    }
+
+    /// Returns the new version of a blank path, or `nil` if it has changed.
+    private func raiseVersion(of path: NodePath) async throws(ZooKeeperError) -> Int32? {
+        do {
+            return try await client.direct.set(path, data: PathMark.blank, version: 0).version
+        } catch  where error.code == .noNode || error.code == .badVersion {
+            return nil
+        }
     }
 
     /// Returns the `Stat` of a result's path, unless that is missing or contains an application's data.
@@ -230,6 +246,7 @@ struct ResultRemoval: Sendable {
             } catch {
                 // A repeated transaction could delete a recreated result, so leave these to the next call.
                 if error.isRetriable {
+                    interruption.resolve(.session(error))
                     await error.pauseIfBusy()
                     return 0
                 }

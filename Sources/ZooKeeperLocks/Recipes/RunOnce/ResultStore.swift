@@ -11,13 +11,15 @@ public import ZooKeeper
 /// expired result directly under it, and what crashed calls have left there. They never delete a result that is valid or
 /// being computed, or a znode that contains your own data.
 ///
-/// A client takes part in that *sweep* from its first call that finds no valid result, until twice the time to live has
-/// passed since its last one. The clients inspect each result about three times, and delete it within another time to
-/// live, or a second if that is longer. They keep their progress in the znode `%sweep`, and exclude each other and
-/// `removeRunOnceResults` with the lock `%removal`. Both have an open ACL. Closing a client can wait up to three seconds
-/// for its share of the work, and usually waits for two round trips or not at all.
+/// The clients inspect each result about three times, and normally delete it within another time to live, or a second if
+/// that is longer. A client takes part in that *sweep* from its first call that finds no valid result, until the result of
+/// its last one is due for deletion. The clients keep their progress in the znode `%sweep`, and exclude each other and
+/// `removeRunOnceResults` with the lock `%removal`. Both have an open ACL.
 ///
-/// Every client needs the `read` and `delete` permissions on all results, and logs a warning if it lacks them.
+/// If a step of the sweep is due, closing a client waits for about half a second of it, or for a few seconds if the
+/// servers stop responding.
+///
+/// Every client needs the `read`, `write` and `delete` permissions on all results, and logs a warning if it lacks them.
 public struct ResultStore: Sendable {
     /// The path under which the results are stored.
     public let path: NodePath
@@ -48,11 +50,11 @@ public struct ResultStore: Sendable {
         sweep = ExpirySweep(under: path, lifetime: timeToLive) { names, fence, client in
             let removal = ResultRemoval(client: client, parent: path, honorsTimeToLive: true)
             try await removal.remove(names, olderThan: timeToLive, fence)
-            try removal.checkDenial()
+            try removal.checkCompletion()
         }
     }
 
-    /// Returns a handle to the result of `key`, which can be any text of up to ``KeyedLock/maximumKeyLength`` bytes.
+    /// Returns a handle to the result of `key`, which is any text of 1 to ``KeyedLock/maximumKeyLength`` bytes.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the key is empty or too long, or any error of
     ///   ``RunOnce/init(_:client:options:)``.

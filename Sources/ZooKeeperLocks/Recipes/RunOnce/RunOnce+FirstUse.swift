@@ -72,13 +72,18 @@ extension RunOnce {
 
     /// Returns whether the lease's znode is missing because `release`, whose response was lost, has been executed.
     ///
-    /// After an invalidation that is unknown, but the caller would receive its own result in either case.
-    func wasExecuted(_ release: JoinedRelease) async throws(LockError) -> Bool {
+    /// The lock is free from that moment, so other calls may since have replaced or removed the result. The only other
+    /// cause in the same session is a lock that was broken at that very moment, which shows only in the next version.
+    func wasExecuted(_ release: JoinedRelease, replacing snapshot: RunOnceSnapshot, _ lease: Lease)
+        async throws(LockError) -> Bool
+    {
         let found = try await CallPlan.unlimited.retry(with: client, on: path, lock: lock.path) {
-            () async throws(ZooKeeperError) in try await client.getIfExists(result)?.data
+            () async throws(ZooKeeperError) in try await client.getIfExists(result)
         }
-        guard let found else { return false }
-        return found == release.record || RunOnceRecord(found)?.kind == .invalidated
+        if let (data, stat) = found, stat.czxid == snapshot.creationZxid, stat.version &- snapshot.version <= 1 {
+            return data == release.record
+        }
+        return client.currentSession === lease.contender.session
     }
 }
 

@@ -31,6 +31,7 @@ extension RunOnce {
             }
             if let value = try value(of: decision) { return .hasResult(value) }
             guard fingerprint != nil else {
+                if snapshot.record?.isUnused == true { lease.recipeWrites?.undo(atReleaseOf: lease) }
                 // If the snapshot is out of date, an invalidation has intervened, and the result will not be stored.
                 try await step { () async throws(ZooKeeperError) in try await tryMarker(replacing: snapshot, lease) }
                 return .mayCompute(replacing: snapshot)

@@ -38,6 +38,9 @@ struct RunOnceRecord: Hashable, Sendable {
     /// The time to live of that call in milliseconds, before which no ``ResultStore`` deletes the record.
     var timeToLive: Int64?
 
+    /// Whether the record only shows that a call has created the path, so that no caller depends on it.
+    var isUnused: Bool { kind == .started && fingerprint == nil }
+
     /// Whether the record rejects other fingerprints. That of a superseded result only selects the waiters that receive it.
     var reservesPath: Bool { if case .superseded = kind { false } else { fingerprint != nil } }
 

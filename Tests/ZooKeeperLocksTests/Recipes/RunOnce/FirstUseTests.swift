@@ -87,12 +87,14 @@ import _ZooKeeperMutex
                 let received = try? await waiter?.value
                 #expect(received == own)
                 #expect(own == (fails ? nil : [1]))
-                try await waitUntil { try await once.client.children(once.path) == ["result"] }
+                try await waitUntil { (try? await once.client.children(once.path)) == (fails ? nil : ["result"]) }
             }
         }
     }
 
-    enum Fate: CaseIterable { case executed, lost, executedLate, executedAndInvalidated }
+    enum Fate: CaseIterable {
+        case executed, lost, executedLate, executedAndInvalidated, executedAndReplaced, executedAndRemoved
+    }
 
     @Test(arguments: Fate.allCases) func releaseWithoutResponseStoresTheResultAndReportsNoLoss(fate: Fate) async throws
     {
@@ -115,12 +117,17 @@ import _ZooKeeperMutex
                 case .executed, .lost: break
                 case .executedLate: _ = try await other.client.perform(release.value())
                 case .executedAndInvalidated: try await other.invalidate()
+                case .executedAndReplaced:
+                    try await other.invalidate()
+                    _ = try await other.value { _ in [2] }
+                case .executedAndRemoved: try await other.client.removeRunOnceResults(under: "/paid", olderThan: .zero)
                 }
             }
             interceptor.resume()
             #expect(try await call.value == [1])
-            #expect(try await once.current() == (fate == .executedAndInvalidated ? nil : [1]))
-            try await waitUntil { try await once.client.children(once.path) == ["result"] }
+            let stored: [Fate: [UInt8]] = [.executed: [1], .lost: [1], .executedLate: [1], .executedAndReplaced: [2]]
+            #expect(try await once.current() == stored[fate])
+            try await waitUntil { try await once.client.exists(once.lock.path) == nil }
             await flushLog()
             #expect(log.all.filter { !$0.hasPrefix("info") } == [])
         }
@@ -149,6 +156,29 @@ import _ZooKeeperMutex
             let error = await #expect(throws: LockError.self) { try await call.value }
             #expect(error?.category == .lost)
             #expect(try await once.current() == [2])
+        }
+    }
+
+    @Test func closingTheClientDeletesThePathsOfItsRunningBodies() async throws {
+        try await with { once, _ in
+            let running = Counter()
+            await withTaskGroup { group in
+                for number in 0..<20 {
+                    group.addTask {
+                        try? await once.client.runOnce("/paid/\(number)").run { _ in
+                            running.add()
+                            _ = await Promise<Void>().valueUnlessCancelled()
+                            throw Declined()
+                        }
+                    }
+                }
+                try? await waitUntil { running.value == 20 }
+                await once.client.close()
+            }
+        }
+        try await with { once, _ in
+            let left = try await once.client.children("/paid")
+            #expect(left == ["earlier"])
         }
     }
 

@@ -83,6 +83,30 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The next holder after a crash would delete that record too, if its body fails.
+    @Test func removalKeepsAResultThatFollowsTheFailedRetryOfACrashedCall() async throws {
+        struct Declined: Error {}
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { crashing, _ in
+            try await crashing.create("/keys")
+            try? await crashing.runOnce("/keys/a").run { _ in await crashing.close() }
+        }
+        try await ensemble.with { slow, interceptor in
+            try await ensemble.with { client, _ in
+                let once = try client.runOnce("/keys/a", options: .init(timeToLive: .seconds(3600)))
+                interceptor.setRule { $0.deletesAtAnyVersion(once.result) ? .pause : .forward }
+                let removal = Task { try await slow.removeRunOnceResults(under: "/keys", olderThan: .zero) }
+                try await waitUntil { !interceptor.held.isEmpty }
+                try? await once.run { _ in throw Declined() }
+                try await client.ensureExists(once.path)
+                _ = try await once.value { _ in [2] }
+                interceptor.resume()
+                #expect(try await removal.value == 0)
+                #expect(try await once.current() == [2])
+            }
+        }
+    }
+
     /// The servers can delete a lock's empty container at any time.
     @Test(arguments: [false, true], [false, true])
     func resultIsRemovedAlthoughItsLockDisappears(afterReads: Bool, isUsedAgain: Bool) async throws {

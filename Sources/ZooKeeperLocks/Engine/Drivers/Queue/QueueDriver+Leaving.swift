@@ -61,15 +61,20 @@ extension QueueDriver {
 
     /// Deletes the contender's znodes together with the queue's path and the recipe's znodes, or alone if those must stay.
     private func delete(_ name: String, undoing undo: [Transaction.Operation], _ entry: Entry) {
-        // The servers check that nothing has been written to the path, so no prediction is needed.
-        let pathVersion = beginDeletingKeyPaths(entry).first?.version ?? 0
+        // An entry has created the path for this recipe, so its data is at most a record of the last head.
+        let anyVersion: Int32 = -1
         let write = QueueWrite(
-            path: path, kind: .leave(node: node(name), pathVersion: pathVersion), joining: .init(after: undo))
-        submit(write, entry) { [self] result in
-            guard case .failure(let failure) = result, failure.failedOperation != nil else {
-                return entry.post(.deleted(name: name, result.map { _ in }))
+            path: path, kind: .leave(node: node(name), pathVersion: anyVersion), joining: .init(after: undo))
+        // A path may be deleted only once its ACL has an anchor.
+        entry.session.anchor(configuration.acl, for: path, deadline: deadline) { [self] _ in
+            _ = beginDeletingKeyPaths(entry)
+            // A waiter makes this write fail, so it joins no group.
+            entry.session.submit(write.request, deadline: deadline) { [self] result in
+                guard case .failure(let failure) = result else { return entry.post(.deleted(name: name, .success(()))) }
+                cancelDeletingKeyPaths(after: failure, causedBy: nil, entry)
+                guard failure.failedOperation != nil else { return entry.post(.deleted(name: name, .failure(failure))) }
+                submit(.delete(name), in: 0, entry) { .deleted(name: name, $0.map { _ in }) }
             }
-            submit(.delete(name), in: 0, entry) { .deleted(name: name, $0.map { _ in }) }
         }
     }
 
@@ -79,22 +84,15 @@ extension QueueDriver {
         handler: @escaping GroupCommitDriver.Handler
     ) {
         let write = QueueWrite(path: path, kind: .leave(node: node(name), pathVersion: pathVersion), joining: joined)
-        submit(write, entry) { [self] result in
-            guard case .failure(let failure) = result, write.hasFailedAtPath(failure) else { return handler(result) }
+        entry.services.writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout) {
+            [self] result in
+            guard case .failure(let failure) = result else { return handler(result) }
+            let mustKeepPath = write.hasFailedAtPath(failure)
+            cancelDeletingKeyPaths(after: failure, causedBy: mustKeepPath ? 0 : nil, entry)
+            guard mustKeepPath else { return handler(result) }
             // Another contender is probably waiting, so this write does not wait for a group.
             let plain = QueueWrite(path: path, kind: .leave(node: node(name)), joining: joined)
             entry.session.submit(plain.request, deadline: deadline) { handler(plain.outcome(of: $0)) }
-        }
-    }
-
-    /// Submits a write that may delete the queue's path, and records a failure in the session's ``KeyTable``.
-    private func submit(_ write: QueueWrite, _ entry: Entry, handler: @escaping GroupCommitDriver.Handler) {
-        entry.services.writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout) {
-            [self] result in
-            if case .failure(let failure) = result {
-                cancelDeletingKeyPaths(after: failure, causedBy: write.hasFailedAtPath(failure) ? 0 : nil, entry)
-            }
-            handler(result)
         }
     }
 }

@@ -5,8 +5,7 @@ import _ZooKeeperMutex
 ///
 /// If the recipe's path is missing, the contender's entry creates it with the queue and the recipe's other znodes, so
 /// success shows that the contender is first and that those znodes are new. If that entry fails, the contender enters
-/// like that of any other lock. If the contender that has created the znodes leaves without having used them, and no other
-/// contender is waiting, it deletes them again.
+/// like that of any other lock. The last contender that leaves without having used the znodes deletes them again.
 final class RecipeWrites: Sendable {
     private enum Release { case unsent, sent, complete }
 
@@ -34,6 +33,12 @@ final class RecipeWrites: Sendable {
     /// Returns the result of the last operation of `creation`, if the entry that performed it has led to this lease.
     func createdStat(for lease: Lease) -> Stat? {
         state.withLock(\.createdStat).flatMap { $0.mzxid == lease.fencingToken.rawValue ? $0 : nil }
+    }
+
+    /// Makes the holder's release delete the recipe's znodes, which an earlier contender has created and left.
+    func undo(atReleaseOf lease: Lease) {
+        let name = lease.node.nameString
+        state.withLock { $0.undoingNode = name }
     }
 
     /// Makes the holder's release keep the recipe's znodes.
