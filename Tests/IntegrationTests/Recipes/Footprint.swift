@@ -15,6 +15,8 @@ struct Footprint: Sendable {
     var recordsOfFailure: [String]?
     /// The key paths that a lost session may leave until a sweep.
     var keys: [String] = []
+    /// Whether a lost session may leave a start record, after whose removal nothing must remain.
+    var startsResult: Bool { name == "result" || name == "result with a fingerprint" }
     var run: @Sendable (Use) async throws -> Void
 
     static var all: [Footprint] { recipes + changes + commands }

@@ -87,10 +87,12 @@ import ZooKeeperTestKit
             }
             try await expectNoWriteOutside("after the call")
 
-            try await waitForContainerRemoval(reader)
             let outcome = try #require(sessions.last)
+            let needsRemoval = footprint.startsResult && outcome == .loss
+            if needsRemoval { try await reader.removeRunOnceResults(under: Self.path, olderThan: .zero) }
+            try await waitForContainerRemoval(reader)
             let recordsOfFailure = [.error, .loss].contains(outcome) ? footprint.recordsOfFailure : nil
-            let records = (recordsOfFailure ?? footprint.records).map { Self.path + $0 }
+            let records = needsRemoval ? [] : (recordsOfFailure ?? footprint.records).map { Self.path + $0 }
             let abandonedKeys = outcome == .loss ? footprint.keys.map { Self.path + $0 } : []
             let remaining = try await tree(reader).keys.filter { before[$0] == nil && !abandonedKeys.contains($0) }
                 .filter { !Self.isAnchor($0) }

@@ -4,7 +4,9 @@ public import ZooKeeper
 ///
 /// ```swift
 /// let payments = try client.resultStore("/payments", timeToLive: .seconds(86_400))
-/// try await payments.runOnce("order-4711").run(timeout: .seconds(30)) { _ in try await charge() }
+/// try await payments.runOnce("order-4711").run(timeout: .seconds(30)) { _ in
+///     try await charge(idempotencyKey: "order-4711")
+/// }
 /// ```
 ///
 /// The result of a key is the ``RunOnce`` at `path.appending(key:)`. The store owns its path: its clients delete every
