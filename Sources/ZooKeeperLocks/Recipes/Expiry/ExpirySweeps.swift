@@ -33,16 +33,18 @@ final class ExpirySweeps: Sendable {
     }
 
     func run(_ sweep: ExpirySweep, until end: Uptime, on client: ZooKeeperClient) {
-        let isNew = state.withLock { state in
+        let needsStep = state.withLock { state in
             guard let index = state.entries.index(forKey: sweep.parent) else {
                 state.entries[sweep.parent] = Entry(sweep: sweep, end: end)
                 return true
             }
-            state.entries.values[index].sweep = sweep
             state.entries.values[index].end = max(state.entries.values[index].end, end)
-            return false
+            // The timer of a longer lifetime could be hours away.
+            guard sweep.lifetime < state.entries.values[index].sweep.lifetime else { return false }
+            state.entries.values[index].sweep = sweep
+            return true
         }
-        if isNew { enqueue(sweep.parent, on: client) }
+        if needsStep { enqueue(sweep.parent, on: client) }
     }
 
     private func enqueue(_ parent: NodePath, on client: ZooKeeperClient) {
@@ -78,7 +80,8 @@ final class ExpirySweeps: Sendable {
 
     private func takeDueSweep() -> ExpirySweep? {
         state.withLock { state in
-            let sweep = state.due.popFirst().flatMap { state.entries[$0]?.sweep }
+            var sweep: ExpirySweep?
+            while sweep == nil, let parent = state.due.popFirst() { sweep = state.entries[parent]?.sweep }
             state.hasWorker = sweep != nil
             return sweep
         }
@@ -104,6 +107,7 @@ final class ExpirySweeps: Sendable {
         // The jitter keeps the clients from all requesting the lock at the same moment.
         let time = Uptime.now + max(pause ?? retryDelay, Self.minimumPause) * .random(in: 1...1.1)
         state.withLock { [pause] state in
+            if let timer = state.entries[parent]?.timer { TimerThread.shared.cancel(timer) }
             let isFinished = pause != nil && state.entries[parent].map { $0.end <= start } == true
             guard !isFinished else { return state.entries[parent] = nil }
             state.entries[parent]?.timer = TimerThread.shared.schedule(atUptime: time) { [weak self, weak client] in

@@ -65,9 +65,10 @@ import ZooKeeperTestKit
 
     @Test func sweepKeepsValidAndRunningResultsAndAnApplicationsData() async throws {
         try await ensemble.with { client, _ in
+            // This schedules the client's next step in half an hour.
+            try await client.resultStore("/paid", timeToLive: .seconds(3600)).runOnce("of-another-store").run { _ in }
             let store = try client.resultStore("/paid", timeToLive: .milliseconds(100))
             try await store.runOnce("valid", options: .init(timeToLive: .seconds(3600))).run { _ in }
-            try await client.resultStore("/paid", timeToLive: .seconds(3600)).runOnce("of-another-store").run { _ in }
             try await client.create("/paid/empty")
             try await client.create("/paid/notes", data: [1])
             try await store.runOnce("running").run { _ in
