@@ -5,7 +5,8 @@ extension ZooKeeperClient {
     /// invalidated at least `age` ago by the servers' clock. A later call for such a path computes its result again.
     ///
     /// The method skips a path while a caller holds or awaits its lock, and any path that has other data or children. It
-    /// also removes the old paths of calls that crashed or failed, and empty paths that other recipes have created there. It lists `parent` in one response, which the
+    /// also removes empty paths that other recipes have created there, and the old paths of calls that crashed or failed,
+    /// for which it needs the `write` permission on those paths. It lists `parent` in one response, which the
     /// SwiftNIO transport limits to 64 MiB, and then sends only a few requests at a time. Concurrent calls wait for a
     /// lock named `%removal` under `parent`, which has an open ACL. If a full quota leaves no room for that lock, the
     /// method needs the `write` permission on `parent`, and returns early if another removal is running.
