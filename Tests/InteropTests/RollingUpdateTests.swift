@@ -140,6 +140,15 @@ struct RollingUpdateTests {
         try await eachVersionReadsDataStoredByTheOther(crashed, with: (release, releaseGoesFirst))
     }
 
+    /// A failed call deletes a start record without the removal's lock, which only the current removal allows for.
+    @Test func releaseDoesNotRemoveTheStartRecordOfACrashedCall() async throws {
+        let release = try #require(Release.tested.last)
+        let crashed = Scenario(
+            "abandoned", Step("once", "parent", prints: "parent"), Step("crash", prints: "crashed"),
+            Step("remove", prints: "removed 0"))
+        try await eachVersionReadsDataStoredByTheOther(crashed, with: (release, goesFirst: true))
+    }
+
     /// Each version rejects another request after a failure and after a result, and lets a retry continue.
     @Test(arguments: Release.tested.dropFirst(), [true, false])
     func eachVersionEnforcesTheOthersFingerprint(release: Release, goesFirst: Bool) async throws {

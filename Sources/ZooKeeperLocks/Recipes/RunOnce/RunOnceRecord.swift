@@ -18,8 +18,8 @@ struct RunOnceRecord: Hashable, Sendable {
         case failure(String)
         /// A body is about to start, or has started.
         ///
-        /// It is stored as an invalidation with an extra field, which 2.0.0 ignores. That release writes it only with a
-        /// fingerprint, and without that field.
+        /// With a fingerprint, it is stored as an invalidation, as in 2.0.0. Without one, it has a kind that 2.0.0 replaces
+        /// but never removes, because that removal would not notice that a failed call has deleted the record meanwhile.
         case started
         /// The previous result or failure is no longer valid.
         case invalidated
@@ -69,8 +69,9 @@ struct RunOnceRecord: Hashable, Sendable {
         switch header.kind {
         case "value": kind = .value(Array(data[(end + 1)...]))
         case nil: kind = .finished
+        case "started": kind = .started
         case "failure": kind = .failure(header.failure ?? "")
-        // `superseded` and `started` are stored as an invalidation with an extra field, which earlier releases ignore.
+        // `superseded` and `started` can be stored as an invalidation with an extra field, which earlier releases ignore.
         case "invalidated":
             if let basis = header.basis {
                 kind = .superseded(Array(data[(end + 1)...]), basis: basis)
@@ -137,11 +138,11 @@ struct RunOnceRecord: Hashable, Sendable {
         case .finished: add(#""finished":true,"owner":"#)
         case .value: add(#""kind":"value","owner":"#)
         case .failure: add(#""kind":"failure","owner":"#)
+        case .started where fingerprint == nil: add(#""kind":"started","owner":"#)
         case .started, .invalidated, .superseded: add(#""kind":"invalidated","owner":"#)
         }
         data += owner
         add(#","run":""#, run, "\"")
-        if case .started = kind { add(#","started":true"#) }
         if let timeToLive { add(#","timeToLive":"#, String(timeToLive)) }
 
         let payload: [UInt8] =
