@@ -15,6 +15,11 @@ struct RemovalFence: Sendable {
     let lease: Lease?
     private let parent: NodePath
     private let version: Int32
+    /// An instant after the servers have reported `time`.
+    private let start: ContinuousClock.Instant
+
+    /// The servers' present time in milliseconds, or slightly less.
+    var now: Int64 { time + (ContinuousClock.now - start).milliseconds }
 
     /// Runs `body` with a fence, which keeps two removals from deleting results at the same time. The fence is a lock,
     /// or the parent's version if a full quota prevents the creation of the lock's znodes.
@@ -65,6 +70,7 @@ struct RemovalFence: Sendable {
         version = Self.unusedVersion
         // The servers' clock has dated the results, so the removal takes its start time from that clock too.
         time = try await lease.client.get(lease.node).stat.ctime
+        start = .now
         // A version of 0 shows that no removal has begun without the lock.
         guard let version = try await lease.client.exists(parent)?.version, version != 0 else { return }
         do {
@@ -89,6 +95,7 @@ struct RemovalFence: Sendable {
             let (data, old) = try await client.get(parent)
             let new = try await client.direct.set(parent, data: data, version: old.version)
             time = new.mtime
+            start = .now
             lease = nil
             self.parent = parent
             version = new.version

@@ -95,7 +95,7 @@ struct ResultRemoval: Sendable {
             // Once another removal has taken over, every further delete would fail.
             while !names.isEmpty, takeover.current == nil {
                 if client.mustStopCurrentTask { throw CancellationError() }
-                count += try await remove(names.prefix(Self.maximumPaths), olderThan: age, fence)
+                count += try await remove(names.prefix(Self.maximumPaths), olderThan: age, at: fence.time, fence)
                 names = names.dropFirst(Self.maximumPaths)
             }
             if all.contains(SweepPosition.name) { await SweepPosition(under: parent, client).deleteIfLast(fence) }
@@ -112,9 +112,13 @@ struct ResultRemoval: Sendable {
     }
 
     /// Removes the old paths among `names`, and returns how many results it has removed.
+    ///
+    /// - Parameter now: The servers' time at which the ages are measured, in milliseconds.
     @discardableResult
-    func remove(_ names: ArraySlice<String>, olderThan age: Duration, _ fence: RemovalFence) async throws -> Int {
-        let cutoff = fence.time - Int64(min(age / .milliseconds(1), Self.maximumAgeInMilliseconds).rounded(.up))
+    func remove(_ names: ArraySlice<String>, olderThan age: Duration, at now: Int64, _ fence: RemovalFence) async throws
+        -> Int
+    {
+        let cutoff = now - Int64(min(age / .milliseconds(1), Self.maximumAgeInMilliseconds).rounded(.up))
         let paths = names.map { parent.appending(unchecked: $0) }
         var old = try await inspect(paths, fence) { path async throws(ZooKeeperError) -> Candidate? in
             var stat = try await client.exists(path.appending(unchecked: RunOnce.resultName))
@@ -130,7 +134,7 @@ struct ResultRemoval: Sendable {
         while let largest = old.map(\.size).max() {
             let part = old.prefix(max(1, Self.maximumBytes / largest))
             let deletions = try await inspect(part.map(\.path), fence) { path async throws(ZooKeeperError) in
-                try await self.deletions(for: path, writtenBy: cutoff, now: fence.time)
+                try await self.deletions(for: path, writtenBy: cutoff, now: now)
             }
             count += try await commit(deletions, fence)
             old = old.dropFirst(part.count)
@@ -171,15 +175,17 @@ struct ResultRemoval: Sendable {
         let result = path.appending(unchecked: RunOnce.resultName)
         var deletion = Deletion(operations: [], hasResult: false)
         var startZxid: Int64?
+        var creationZxid: Int64?
         if let (data, stat) = try await client.getIfExists(result) {
             guard stat.mtime <= cutoff, let record = RunOnceRecord(data) else { return nil }
+            creationZxid = stat.czxid
             if record.kind == .started { startZxid = stat.czxid }
             if honorsTimeToLive, let timeToLive = record.timeToLive, now - stat.mtime <= timeToLive { return nil }
             deletion = Deletion(
                 operations: [(result, stat.version)], hasResult: true,
                 isCounted: !record.isUnused)
         }
-        guard let folder = try await blankStat(of: path) else { return nil }
+        guard let folder = try await blankStat(of: path, resultCreatedBy: creationZxid) else { return nil }
         // A keeper is an empty child that keeps the servers from deleting a container. It does not prevent a removal.
         let keeper = path.appending(unchecked: KeeperChild.name)
         if deletion.hasResult, folder.numChildren > 1, let stat = try await client.exists(keeper) {
@@ -225,10 +231,15 @@ struct ResultRemoval: Sendable {
     }
 
     /// Returns the `Stat` of a result's path, unless that is missing or contains an application's data.
-    private func blankStat(of path: NodePath) async throws(ZooKeeperError) -> Stat? {
+    ///
+    /// - Parameter zxid: The transaction that has created the path's record, if it has one.
+    private func blankStat(of path: NodePath, resultCreatedBy zxid: Int64? = nil) async throws(ZooKeeperError) -> Stat?
+    {
         guard let stat = try await client.exists(path) else { return nil }
         // A path has its mark from its creation, and data of another length need not be read.
         guard stat.dataLength == PathMark.blank.count else { return stat.dataLength == 0 ? stat : nil }
+        // An entry has created the path with its record, and nothing has replaced the mark.
+        if stat.czxid == zxid, stat.version == 0 { return stat }
         return try await client.getIfExists(path).flatMap { PathMark.isBlank($0.data) ? $0.stat : nil }
     }
 

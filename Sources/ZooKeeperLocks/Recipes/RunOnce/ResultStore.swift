@@ -51,7 +51,7 @@ public struct ResultStore: Sendable {
         self.client = client
         sweep = ExpirySweep(under: path, lifetime: timeToLive) { names, fence, client in
             let removal = ResultRemoval(client: client, parent: path, honorsTimeToLive: true)
-            try await removal.remove(names, olderThan: timeToLive, fence)
+            try await removal.remove(names, olderThan: timeToLive, at: fence.now, fence)
             try removal.checkCompletion()
         }
     }

@@ -51,6 +51,29 @@ import ZooKeeperTestKit
         await expectQuietLog()
     }
 
+    @Test func longStepDeletesWhatExpiresWhileItRuns() async throws {
+        try await ensemble.with { client, interceptor in
+            try await client.create("/paid")
+            await waitForTimers(dueWithin: .milliseconds(600))
+            interceptor.setRule {
+                if case .children(let path, _) = $0, path.name == "paid" { .pause } else { .forward }
+            }
+            try await client.resultStore("/paid", timeToLive: .milliseconds(300)).runOnce("a").run { _ in }
+            try await waitUntil { !interceptor.held.isEmpty }
+            await waitForTimers(dueWithin: .milliseconds(400))
+            let listings = Counter()
+            interceptor.resume {
+                if case .children(let path, _) = $0, path.name == "paid", listings.add() > 1 {
+                    .pause
+                } else {
+                    .forward
+                }
+            }
+            try await ensemble.with { observer, _ in try await waitUntil { try await keys(observer).isEmpty } }
+            interceptor.resume()
+        }
+    }
+
     /// The client's share of the sweep would end 1.1 seconds after its call.
     @Test func clientRepeatsAStepThatWasBlockedForLongerThanItsShare() async throws {
         try await ensemble.with { client, _ in

@@ -64,8 +64,7 @@ import _ZooKeeperMutex
             case 0: return .loseResponse
             case 1: return .lose
             case 2 where request.operations.contains(where: { $0.path.name.hasSuffix(QueueWrite.firstNumber) }):
-                // The session deletes the contender of a late entry only once it has found it, which takes a heartbeat.
-                if request.entryCount == 0 { late.withLock { $0.append(request) } }
+                late.withLock { $0.append(request) }
                 return .lose
             case 3 where request.entryCount > 0: return .reject(.quotaExceeded)
             default: return .forward
