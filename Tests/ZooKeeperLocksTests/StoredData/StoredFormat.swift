@@ -16,6 +16,7 @@ enum StoredFormat: String, CaseIterable {
     case linksAndCommandLines = "ff1698bf"
     case exactCommandsAndEarlierPauses = "72612d0d"
     case startRecordsAndSweeps = "a0ee928d"
+    case startRecordsOfTheirOwnKind = "52552aa1"
 
     /// Checks everything that the commit's scenario has stored.
     func check(_ stored: RestoredFixture) async throws {
@@ -83,6 +84,7 @@ enum StoredFormat: String, CaseIterable {
         case .startRecordsAndSweeps:
             try await stored.checkStartRecord()
             try await stored.checkResultStore()
+        case .startRecordsOfTheirOwnKind: try await stored.checkStartRecord()
         }
     }
 }
