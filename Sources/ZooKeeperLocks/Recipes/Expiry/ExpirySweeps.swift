@@ -7,6 +7,17 @@ import _ZooKeeperMutex
 /// A client that makes one call and closes must do its share too, or a fleet of such clients would never delete
 /// anything. Closing therefore waits briefly for a step that is due.
 final class ExpirySweeps: Sendable {
+    /// Sweeps of one parent share an entry if their lifetimes differ by less than a factor of two.
+    private struct Key: Hashable {
+        var parent: NodePath
+        var magnitude: Int
+
+        init(_ sweep: ExpirySweep) {
+            parent = sweep.parent
+            magnitude = sweep.lifetime.milliseconds.leadingZeroBitCount
+        }
+    }
+
     private struct Entry {
         var sweep: ExpirySweep
         /// The client leaves the sweep once it has completed a step that began after this instant.
@@ -15,8 +26,8 @@ final class ExpirySweeps: Sendable {
     }
 
     private struct State {
-        var entries: [NodePath: Entry] = [:]
-        var due: TwoStackQueue<NodePath> = TwoStackQueue()
+        var entries: [Key: Entry] = [:]
+        var due: TwoStackQueue<Key> = TwoStackQueue()
         var hasWorker: Bool = false
     }
 
@@ -33,24 +44,22 @@ final class ExpirySweeps: Sendable {
     }
 
     func run(_ sweep: ExpirySweep, until end: Uptime, on client: ZooKeeperClient) {
-        let needsStep = state.withLock { state in
-            guard let index = state.entries.index(forKey: sweep.parent) else {
-                state.entries[sweep.parent] = Entry(sweep: sweep, end: end)
+        let key = Key(sweep)
+        let isNew = state.withLock { state in
+            guard let index = state.entries.index(forKey: key) else {
+                state.entries[key] = Entry(sweep: sweep, end: end)
                 return true
             }
             state.entries.values[index].end = max(state.entries.values[index].end, end)
-            // The timer of a longer lifetime could be hours away.
-            guard sweep.lifetime < state.entries.values[index].sweep.lifetime else { return false }
-            state.entries.values[index].sweep = sweep
-            return true
+            return false
         }
-        if needsStep { enqueue(sweep.parent, on: client) }
+        if isNew { enqueue(key, on: client) }
     }
 
-    private func enqueue(_ parent: NodePath, on client: ZooKeeperClient) {
+    private func enqueue(_ key: Key, on client: ZooKeeperClient) {
         guard client.state != .closed, !client.isShuttingDown else { return }
         let hasWorker = state.withLock { state in
-            state.due.append(parent)
+            state.due.append(key)
             return exchange(&state.hasWorker, with: true)
         }
         if !hasWorker { startWorker(on: client) }
@@ -81,7 +90,7 @@ final class ExpirySweeps: Sendable {
     private func takeDueSweep() -> ExpirySweep? {
         state.withLock { state in
             var sweep: ExpirySweep?
-            while sweep == nil, let parent = state.due.popFirst() { sweep = state.entries[parent]?.sweep }
+            while sweep == nil, let key = state.due.popFirst() { sweep = state.entries[key]?.sweep }
             state.hasWorker = sweep != nil
             return sweep
         }
@@ -102,16 +111,16 @@ final class ExpirySweeps: Sendable {
         } catch {
             // The client reports an outage itself.
         }
-        let parent = sweep.parent
+        let key = Key(sweep)
         let retryDelay = min(sweep.period / 4, client.sessionTimeout)
         // The jitter keeps the clients from all requesting the lock at the same moment.
         let time = Uptime.now + max(pause ?? retryDelay, Self.minimumPause) * .random(in: 1...1.1)
         state.withLock { [pause] state in
-            if let timer = state.entries[parent]?.timer { TimerThread.shared.cancel(timer) }
-            let isFinished = pause != nil && state.entries[parent].map { $0.end <= start } == true
-            guard !isFinished else { return state.entries[parent] = nil }
-            state.entries[parent]?.timer = TimerThread.shared.schedule(atUptime: time) { [weak self, weak client] in
-                if let client { self?.enqueue(parent, on: client) }
+            if let timer = state.entries[key]?.timer { TimerThread.shared.cancel(timer) }
+            let isFinished = pause != nil && state.entries[key].map { $0.end <= start } == true
+            guard !isFinished else { return state.entries[key] = nil }
+            state.entries[key]?.timer = TimerThread.shared.schedule(atUptime: time) { [weak self, weak client] in
+                if let client { self?.enqueue(key, on: client) }
             }
         }
     }

@@ -70,11 +70,11 @@ extension RunOnce {
         return response.map { JoinedRelease(record: record, sentAt: sentAt, response: $0) }
     }
 
-    /// Returns whether the lease's znode is missing because `release`, whose response was lost, has been executed.
+    /// Returns whether a call may succeed although its lease's znode is missing, after `release` has lost its response.
     ///
-    /// The lock is free from that moment, so other calls may since have replaced or removed the result. The only other
-    /// cause in the same session is a lock that was broken at that very moment, which shows only in the next version.
-    func wasExecuted(_ release: JoinedRelease, replacing snapshot: RunOnceSnapshot, _ lease: Lease)
+    /// Either that release was executed, or the lock was broken first. Once other calls have replaced or removed the
+    /// record, nothing shows which. The call then succeeds only if no caller could still receive its result anyway.
+    func isSettled(_ release: JoinedRelease, replacing snapshot: RunOnceSnapshot, _ lease: Lease)
         async throws(LockError) -> Bool
     {
         let found = try await CallPlan.unlimited.retry(with: client, on: path, lock: lock.path) {
@@ -83,7 +83,9 @@ extension RunOnce {
         if let (data, stat) = found, stat.czxid == snapshot.creationZxid, stat.version &- snapshot.version <= 1 {
             return data == release.record
         }
-        return client.currentSession === lease.contender.session
+        let isInvalidated = found.flatMap { RunOnceRecord($0.data) }?.kind == .invalidated
+        let hasExpired = options.timeToLive.map { .now - release.sentAt >= $0 } ?? false
+        return client.currentSession === lease.contender.session && (isInvalidated || hasExpired)
     }
 }
 

@@ -96,7 +96,8 @@ import _ZooKeeperMutex
         case executed, lost, executedLate, executedAndInvalidated, executedAndReplaced, executedAndRemoved
     }
 
-    @Test(arguments: Fate.allCases) func releaseWithoutResponseStoresTheResultAndReportsNoLoss(fate: Fate) async throws
+    @Test(arguments: Fate.allCases) func releaseWithoutResponseReportsALossOnlyIfItsResultMayBeMissing(fate: Fate)
+        async throws
     {
         try await with { once, interceptor in
             let release = Promise<Request>()
@@ -124,16 +125,26 @@ import _ZooKeeperMutex
                 }
             }
             interceptor.resume()
-            #expect(try await call.value == [1])
+            // These look like a lock that was broken before the release.
+            let isUnknown = fate == .executedAndReplaced || fate == .executedAndRemoved
+            if isUnknown {
+                #expect(await #expect(throws: LockError.self) { try await call.value }?.category == .lost)
+            } else {
+                #expect(try await call.value == [1])
+            }
             let stored: [Fate: [UInt8]] = [.executed: [1], .lost: [1], .executedLate: [1], .executedAndReplaced: [2]]
             #expect(try await once.current() == stored[fate])
             try await waitUntil { try await once.client.exists(once.lock.path) == nil }
             await flushLog()
-            #expect(log.all.filter { !$0.hasPrefix("info") } == [])
+            #expect(isUnknown || log.all.allSatisfy { $0.hasPrefix("info") })
         }
     }
 
-    @Test(arguments: [false, true]) func releaseOfABrokenLockStoresNothing(losesResponse: Bool) async throws {
+    enum Successor: CaseIterable { case succeeds, hasFingerprint, fails }
+
+    @Test(arguments: [false, true], Successor.allCases)
+    func releaseOfABrokenLockStoresNothing(losesResponse: Bool, successor: Successor) async throws {
+        let stored: [UInt8]? = successor == .fails ? nil : [2]
         try await with { once, interceptor in
             let node = Promise<NodePath>()
             let call = Task {
@@ -150,12 +161,43 @@ import _ZooKeeperMutex
             try await waitUntil { interceptor.held.contains(where: \.concernsResult) }
             try await with { other, _ in
                 try await other.client.delete(node.value())
-                #expect(try await other.value { _ in [2] } == [2])
+                let fingerprint = successor == .hasFingerprint ? "a" : nil
+                let value = try? await other.client.runOnce(other.path, options: .init(fingerprint: fingerprint)).value
+                { _ in
+                    guard let stored else { throw Declined() }
+                    return stored
+                }
+                #expect(value == stored)
             }
             interceptor.resume()
             let error = await #expect(throws: LockError.self) { try await call.value }
             #expect(error?.category == .lost)
-            #expect(try await once.current() == [2])
+            #expect(try await once.current() == stored)
+        }
+    }
+
+    @Test func resultsAreSentWhileEarlierWritesHaveNoResponse() async throws {
+        try await with { once, _ in
+            let running = Counter()
+            let mayReturn = Promise<Void>()
+            let calls = (0..<20).map { number in
+                Task {
+                    try await once.client.runOnce("/paid/\(number)").run { _ in
+                        running.add()
+                        await mayReturn.value()
+                    }
+                }
+            }
+            try await waitUntil { running.value == 20 }
+            ensemble.stall(.responsesAndEvents, of: once.client)
+            mayReturn.resolve(())
+            try await ensemble.with { other, _ in
+                for number in 0..<20 {
+                    try await waitUntil { try await other.runOnce("/paid/\(number)").current() == [] }
+                }
+            }
+            await ensemble.endStalls()
+            for call in calls { try await call.value }
         }
     }
 
