@@ -33,7 +33,9 @@ final class LockMetrics: Sendable {
         -> LockMetrics?
     {
         #if MetricsSupport
-        guard let backend = client.metricsBackend ?? MetricsBackend.current else { return nil }
+        guard let backend = client.metricsBackend ?? MetricsBackend.current, recipe != .shardMember else { return nil }
+        // The shards of a group share their metrics.
+        let path = recipe == .shard ? (path.parent ?? path) : path
         return backend.attachments.value(of: MetricsRegistry.self) { MetricsRegistry(backend) }
             .metrics(
                 of: recipe, named: recipe.isLongRunning ? path.string : (name ?? MetricsName.unnamed),

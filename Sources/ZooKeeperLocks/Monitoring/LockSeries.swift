@@ -40,11 +40,11 @@ final class LockSeries: Sendable {
         waiting = MetricsBackend.Gauge(meter("waiting"))
         lost = LossCause.allCases.reduce(into: [:]) { $0[$1] = counter("lost", ("reason", $1.rawValue)) }
         longestWait = recipe.isLongRunning ? nil : OldestAge(meter("longest_wait"))
-        failures = recipe == .election ? counter("failures") : nil
+        failures = recipe == .election || recipe == .shard ? counter("failures") : nil
         switch recipe {
-        case .election:
+        case .election, .shard:
             calls = [.acquired: counter("terms")]
-            held = nil
+            held = recipe == .shard ? MetricsBackend.Gauge(meter("held")) : nil
             contended = nil
             waits = nil
             holds = nil

@@ -69,6 +69,8 @@ extension LostHold {
     fileprivate var subject: String {
         switch recipe {
         case .election: "lost the leadership"
+        case .shard: "lost a shard"
+        case .shardMember: "lost the membership in a group of shards"
         case .job: "a scheduled job lost its lock"
         case .batchClaim: "lost claimed items"
         default: "lost a lock"

@@ -11,9 +11,12 @@ enum RecipeKind: String, Sendable {
     case batchClaim = "batch_claim"
     case election
     case job
+    case shard
+    /// The shared lock that lists the instances of a ``ShardGroup``.
+    case shardMember = "shard_member"
 
     /// Whether the recipe runs for as long as its service does, instead of serving one request.
-    var isLongRunning: Bool { self == .election || self == .job }
+    var isLongRunning: Bool { self == .election || self == .job || self == .shard || self == .shardMember }
 }
 
 /// The rules for ``DistributedLock/Options/metricsName``.

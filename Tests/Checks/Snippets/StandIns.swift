@@ -10,6 +10,11 @@ import ZooKeeperTestKit
 import ServiceLifecycle
 
 struct Scheduler: Service { func run() async throws {} }
+struct Consumer: Service {
+    let shard: Int
+    let token: FencingToken
+    func run() async throws {}
+}
 #endif
 
 func standIn<T>() -> T { fatalError("only compiled") }
@@ -62,6 +67,7 @@ func applyPendingMigrations() async throws {}
 func ship(_ order: String, token: FencingToken) async throws {}
 func merge(_ first: Int, _ second: Int) async throws {}
 func schedule(token: FencingToken) async throws {}
+func consume(_ shard: Int, token: FencingToken) async throws {}
 func runTheScheduler(token: FencingToken) async throws {}
 func downloadPrices() async throws -> [String: Int] { standIn() }
 func downloadPrices() async throws -> [UInt8] { standIn() }

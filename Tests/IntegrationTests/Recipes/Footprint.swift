@@ -120,6 +120,18 @@ struct Footprint: Sendable {
             try await client.runOnce(path + "/1", options: .init(acl: acl)).run { _ in }
             try await waitUntil { try await client.removeRunOnceResults(under: path, olderThan: .zero) == 1 }
         },
+        change("shards", records: []) { client, acl in
+            let starts = Counter()
+            let instance = Task {
+                try await client.shards(path, count: 3, options: .init(acl: acl)).run { _, _ in
+                    starts.add()
+                    _ = await Promise<Void>().valueUnlessCancelled()
+                }
+            }
+            try await waitUntil { starts.value == 3 }
+            instance.cancel()
+            try await instance.value
+        },
         change("resultStore", records: []) { client, acl in
             try await client.resultStore(path, timeToLive: .milliseconds(1)).runOnce("1", options: .init(acl: acl)).run
             { _ in }

@@ -7,6 +7,7 @@ import ZooKeeper
 ///     test-worker permits SERVERS FILE SESSION-TIMEOUT-MS PERMITS CONTENDERS END-MS
 ///     test-worker turns   SERVERS FILE SESSION-TIMEOUT-MS TASKS ROUNDS MAX-CONSECUTIVE LINGER-MS
 ///     test-worker claim   SERVERS FILE SESSION-TIMEOUT-MS NUMBER WORKERS ITEMS BATCH MS-PER-ITEM PAUSE-AFTER
+///     test-worker share   SERVERS FILE SESSION-TIMEOUT-MS COUNT
 ///     test-worker once    SERVERS FILE SESSION-TIMEOUT-MS COMPUTATION-MS START-MS
 ///     test-worker job     SERVERS FILE SESSION-TIMEOUT-MS PERIOD-MS CLOCK-OFFSET-MS CRASH-EVERY
 ///     test-worker nested  SERVERS FILE SESSION-TIMEOUT-MS OUTER-KEY INNER-KEY
@@ -18,7 +19,7 @@ import ZooKeeper
 @main enum TestWorker {
     private static let kinds: [String: any Work.Type] = [
         "permits": PermitWork.self, "turns": TurnWork.self, "claim": ClaimingWork.self, "once": OnceWork.self,
-        "job": ScheduledWork.self,
+        "job": ScheduledWork.self, "share": SharedWork.self,
         "nested": NestedWork.self, "hold": HoldingWork.self, "watchdog": WatchdogWork.self,
     ]
 

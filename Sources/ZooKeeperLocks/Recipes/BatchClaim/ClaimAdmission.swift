@@ -8,6 +8,8 @@ final class ClaimAdmission: AdmissionWaiter {
 
     /// A claim limits its own requests in flight. With a larger weight, one long claim would stop all other entries.
     private static let maximumWeight = 32
+    /// A claim waits for the room of at most this many items, and takes more only if they fit.
+    private static let maximumReservedItems: Int = 64
     private static let receiptLength = 36
 
     private let isForHolder: Bool
@@ -15,7 +17,7 @@ final class ClaimAdmission: AdmissionWaiter {
     /// Set unless no items were requested.
     let reservation = Promise<Reservation>()
 
-    /// Requests room for any `count` of the `items` within the session's limit on the total size of its ephemeral
+    /// Requests room for the first few of `count` items within the session's limit on the total size of its ephemeral
     /// paths, and starts to wait for it.
     ///
     /// Each item needs two ephemeral znodes: its claim, and a receipt whose name is a UUID; see ``ClaimPaths``.
@@ -33,18 +35,21 @@ final class ClaimAdmission: AdmissionWaiter {
         let parents =
             session.ephemeralSize(of: form.claims(recipe.path))
             + session.ephemeralSize(of: form.records(recipe.path))
-        let nameBytes = min(totalNameLength, count * longestNameLength)
         // An item's name appears in the paths of both its claim and its receipt, which also contain three more slashes.
-        let bytes = count * (parents + 3 + Self.receiptLength) + 2 * nameBytes
+        let bytesWithoutName = parents + 3 + Self.receiptLength
         guard count > 0 else {
             wait.finish(.success(()))
             return
         }
+        let admission = session.services.admission
+        let caller = Nesting(of: recipe.client, in: bodies).caller(requesting: [])
+        let share = admission.state.withLock(\.queue.shareOfClaims) - caller.heldBytes
+        let count = max(1, min(count, Self.maximumReservedItems, share / (bytesWithoutName + 2 * longestNameLength)))
+        let bytes = count * bytesWithoutName + 2 * min(totalNameLength, count * longestNameLength)
         let shareOfEntriesInFlight = min(count, Self.maximumWeight)
         let demand = AdmissionDemand(
             kind: .claim, path: recipe.path, bytes: bytes, weight: shareOfEntriesInFlight, timeout: timeout,
-            caller: Nesting(of: recipe.client, in: bodies).caller(requesting: []))
-        let admission = session.services.admission
+            caller: caller)
         let (reserved, start) = admission.request(demand, for: self, in: session)
         reservation.resolve(reserved)
         admission.start(start, for: self, in: session)

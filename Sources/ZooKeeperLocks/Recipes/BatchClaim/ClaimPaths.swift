@@ -29,7 +29,7 @@ struct ClaimPaths: Hashable, Sendable {
 }
 
 extension ClaimPaths {
-    /// The index of the operation on each znode in ``firstClaim(_:_:)`` and ``nextClaim(after:_:_:)``.
+    /// The index of the operation on each znode in the ``ClaimTransaction`` of one item, and in ``nextClaim(after:_:_:)``.
     enum ClaimIndex {
         static let claim = 0
         static let record = 1
@@ -39,22 +39,6 @@ extension ClaimPaths {
     enum ReleaseIndex {
         static let receipt = 0
         static let claim = 2
-    }
-
-    /// Returns the operations that claim an item that has no record.
-    func firstClaim(_ ownerData: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
-        // A placeholder creates and deletes a znode before its real creation, so that a faulty log replay cannot hide
-        // it. Protecting the record and the receipt is enough to exclude other workers. Because of that delete,
-        // placeholders are used only if every client that may create a child may also delete it.
-        let mayDelete = acl.allSatisfy { !$0.permissions.contains(.create) || $0.permissions.contains(.delete) }
-        func creation(of node: NodePath, _ mode: CreateMode) -> [Transaction.Operation] {
-            (mayDelete ? Placeholder.operations(at: node) : []) + [.create(node, data: [], mode: mode, acl: acl)]
-        }
-        let exclusion = Transaction.Operation.create(claim, data: [], mode: .ephemeral, acl: acl)
-        return [exclusion] + creation(of: record, .persistent) + creation(of: receipt, .ephemeral) + [
-            // Only the response to a `set` includes the transaction's zxid.
-            .set(record, data: ownerData, version: nil)
-        ]
     }
 
     /// Returns the operations that claim an item whose previous owner did not release it cleanly.

@@ -30,21 +30,36 @@ struct ClaimRemoval: Sendable {
     /// The pause before a retry that a server might otherwise reject again immediately.
     private static let retryPause = Duration.milliseconds(100)
 
-    /// Releases items of one session, whose shutdown waits for that. Calls `done` once, after the last removal.
-    static func start(_ removals: [ClaimRemoval], _ done: @escaping @Sendable () -> Void = {}) {
-        guard let session = removals.first?.session else { return done() }
+    /// Releases items of one session in shared transactions. A shutdown waits for that. Calls `done` once, after the last
+    /// removal.
+    ///
+    /// - Parameter mayWait: Whether a single removal may wait for others, and so be overtaken by later requests.
+    static func start(_ removals: [ClaimRemoval], mayWait: Bool = false, _ done: @escaping @Sendable () -> Void = {}) {
+        guard let first = removals.first else { return done() }
+        let session = first.session
         let endCleanup = session.delayShutdownForCleanup(recordsWork: removals.contains(where: \.cleanly))
         let count = Countdown(removals.count)
-        // The session limits the requests in flight, and these wait behind a backlog only once.
-        session.batchRequests {
-            for removal in removals {
-                removal.submitRelease {
-                    guard count.decrement() else { return }
-                    endCleanup()
-                    done()
-                }
-            }
+        let finishOne: @Sendable () -> Void = {
+            guard count.decrement() else { return }
+            endCleanup()
+            done()
         }
+        let writes = removals.map { $0.write(finishOne) }
+        let releases = session.services.claimReleases
+        if mayWait, writes.count == 1 {
+            releases.submit(writes[0].write, in: session, timeout: first.requestTimeout, handler: writes[0].handler)
+        } else {
+            releases.send(writes, in: session, timeout: first.requestTimeout)
+        }
+    }
+
+    /// Returns the first attempt of the release. Any further one is a transaction of its own.
+    private func write(_ done: @escaping @Sendable () -> Void) -> GroupCommitDriver.Submission {
+        let operations = paths.release(version, cleanly: cleanly)
+        let handler: GroupCommitDriver.Handler = { result in
+            if case .failure(let failure) = result { handleFailure(failure, operations, done) } else { done() }
+        }
+        return (QueueWrite(path: paths.record, kind: .joinedOnly, joining: .init(after: operations)), handler)
     }
 
     func start() { Self.start([self]) }

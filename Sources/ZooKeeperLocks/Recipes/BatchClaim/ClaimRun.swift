@@ -1,8 +1,8 @@
 import ZooKeeper
 import _ZooKeeperMutex
 
-/// Claims items in one session by sending the requests that ``ClaimRound`` and each ``ItemClaim`` choose. Requests that
-/// are ready at the same time are pipelined.
+/// Claims items in one session by sending the requests that ``ClaimRound`` and each ``ItemClaim`` choose. Only an item's
+/// first request can share a transaction. Requests that are ready at the same time are pipelined.
 final class ClaimRun: RequestOwner {
     struct Obtained: Sendable {
         var index: Int
@@ -21,6 +21,8 @@ final class ClaimRun: RequestOwner {
         var isFinished = false
         /// Set once the run has failed and only waits for its cleanup.
         var failure: RequestFailure?
+        /// Why the session had no room for an item.
+        var shortage: RequestFailure?
         /// The batch, until the calling task takes it.
         var batch: ClaimedBatch?
         /// The containers that the run has created, until it ends.
@@ -62,7 +64,12 @@ final class ClaimRun: RequestOwner {
         self.ticket = ticket
         record = Owner.current(label: label, payload: recipe.options.payload).data
         let awaitsPrivacy = PrivacyCheck.isNeeded(for: recipe.options.acl)
-        core = Locked(Core(round: ClaimRound(items.map(\.id), wanted: wanted), awaitsPrivacy: awaitsPrivacy))
+        let longestName = items.lazy.map(\.node.utf8.count).max() ?? 0
+        let groupSize = ClaimTransaction.capacity(
+            pathLength: session.ephemeralSize(of: recipe.path) + longestName + ClaimPaths.reservedLength,
+            ownerData: record, acl: recipe.options.acl)
+        let round = ClaimRound(items.map(\.id), wanted: wanted, maximumGroupSize: groupSize)
+        core = Locked(Core(round: round, awaitsPrivacy: awaitsPrivacy))
     }
 
     var hasEnded: Bool { core.withLock { $0.isFinished } }
@@ -99,22 +106,27 @@ final class ClaimRun: RequestOwner {
             case step(ClaimRound.Step)
             case checkPrivacy
             case finish([Obtained])
+            case fail(RequestFailure)
             case nothing
         }
         while true {
             let next = core.withLock { core -> Next in
                 guard !core.isFinished else { return .nothing }
                 if let step = core.round.next() {
-                    if case .claim(let index) = step { core.claims[index] = ItemClaim() }
+                    if case .claim(let group) = step {
+                        for index in group.indices { core.claims[index] = ItemClaim() }
+                    }
                     return .step(step)
                 }
                 guard core.round.isFinished else { return .nothing }
+                if let shortage = core.shortage, core.obtained.isEmpty { return .fail(shortage) }
                 guard !core.awaitsPrivacy else { return .checkPrivacy }
                 core.isFinished = true
                 return .finish(core.obtained)
             }
             switch next {
-            case .step(.claim(let index)): send(.first, index)
+            case .step(.claim(let group)): send(group)
+            case .fail(let failure): return end(failure)
             case .step(.list): list(forms)
             case .checkPrivacy: return checkPrivacy(isLast: true)
             case .finish(let obtained):
@@ -188,30 +200,38 @@ final class ClaimRun: RequestOwner {
         ClaimPaths(recipe.path, item: items[index], receipt: newReceipts.withLock { $0[index] } ?? receipt)
     }
 
+    private func send(_ group: ClaimRound.Group) {
+        guard group.indices.count > 1 else { return send(.first, group.indices[0]) }
+        let transaction = ClaimTransaction(group.indices.map(paths), ownerData: record, acl: recipe.options.acl)
+        submit(.commit(transaction.operations)) { [self] in handle(transaction.outcome(of: $0), of: group) }
+    }
+
+    private func submit(_ request: Request, handler: @escaping @Sendable (RequestResult) -> Void) {
+        session.submitCounted(request, ticket: ticket, deadline: .firm(at: deadline), owner: self, handler: handler)
+    }
+
     private func send(_ operation: ItemClaim.Operation, _ index: Int) {
         let paths = paths(index)
         let acl = recipe.options.acl
         let request: Request
         switch operation {
-        case .first: request = .commit(paths.firstClaim(record, acl))
+        case .first: request = .commit(ClaimTransaction([paths], ownerData: record, acl: acl).operations)
         case .next(let version): request = .commit(paths.nextClaim(after: version, record, acl))
         case .readRecord, .readOwnRecord: request = .get(paths.record, watch: nil)
         case .check: request = .commit([.check(paths.receipt, version: nil)])
-        case .createParents: return createParents(index)
+        case .createParents: return createParents(of: index) { [self] in handle($0, [index]) }
         }
-        session.submitCounted(request, ticket: ticket, deadline: .firm(at: deadline), owner: self) { [self] in
-            handle(Self.response($0), index)
-        }
+        submit(request) { [self] in handle(ItemClaim.Response($0), [index]) }
     }
 
-    private func createParents(_ index: Int) {
+    private func createParents(of index: Int, handler: @escaping @Sendable (ItemClaim.Response) -> Void) {
         let form = items[index].form
         ensureExists(form.claims(recipe.path)) { [self] result in
-            if case .failure(let failure) = result { return handle(.failed(failure), index) }
+            if case .failure(let failure) = result { return handler(.failed(failure)) }
             ensureExists(form.records(recipe.path)) { [self] result in
-                if case .failure(let failure) = result { return handle(.failed(failure), index) }
+                if case .failure(let failure) = result { return handler(.failed(failure)) }
                 checkPrivacy(isLast: false)
-                handle(.done, index)
+                handler(.done)
             }
         }
     }
@@ -231,87 +251,104 @@ final class ClaimRun: RequestOwner {
             onCreation: onCreation, handler: handler)
     }
 
-    private static func response(_ result: RequestResult) -> ItemClaim.Response {
-        switch result {
-        case .failure(let failure): return .failed(failure)
-        case .success(.data(let data, let stat)): return .record(data, stat)
-        case .success(.committed(let results)):
-            for result in results { if case .set(let stat) = result { return .claimed(stat) } }
-            return .done
-        case .success: return .failed(RequestFailure(.internalInconsistency, detail: "unexpected response type"))
+    // MARK: Responses
+
+    private func handle(_ outcome: ClaimTransaction.Outcome, of group: ClaimRound.Group) {
+        @Sendable func repeatGroup() {
+            core.withLock { $0.round.recordFailure(of: group) }
+            advance()
+        }
+        switch outcome {
+        case .response(let response): handle(response, group.indices)
+        case .lacksRoom: repeatGroup()
+        case .rejected(let position, let failure) where failure.code == .noNode && !hasEnded:
+            // If this keeps failing, the groups shrink to single items, which report the cause.
+            createParents(of: group.indices[position]) { _ in repeatGroup() }
+        case .rejected(let position, let failure):
+            let cause = group.indices[position]
+            let isHeld = failure.failedOperation == ClaimPaths.ClaimIndex.claim
+            core.withLock { $0.round.recordFailure(of: group, because: isHeld ? .held(cause) : .unfinished(cause)) }
+            handle(.failed(failure), [cause])
         }
     }
 
-    // MARK: Responses
+    /// What remains to be done for an item, outside the mutex.
+    private enum Action {
+        case send(ItemClaim.Operation, Int)
+        case sendLater(ItemClaim.Operation, Int)
+        case end(RequestFailure)
+        /// The item is no longer needed.
+        case release(ClaimRemoval)
+        case restart(Int, abandoning: ClaimRemoval)
+    }
 
-    /// Passes a response to the state machine of the item at `index`, and performs the next step outside the mutex.
-    private func handle(_ response: ItemClaim.Response, _ index: Int) {
-        enum Next {
-            case send(ItemClaim.Operation), sendLater(ItemClaim.Operation), advance
-            case end(RequestFailure, ClaimRemoval?)
-            /// The run has ended, so the item is no longer needed.
-            case release(ClaimRemoval)
-            case restart(abandoning: ClaimRemoval)
-            case nothing
+    /// Passes a response to the state machines of the items at `indices`, and performs their next steps.
+    private func handle(_ response: ItemClaim.Response, _ indices: [Int]) {
+        let actions = core.withLock { core in indices.flatMap { apply(response, $0, &core) } }
+        var removals: [ClaimRemoval] = []
+        var failure: RequestFailure?
+        for action in actions {
+            switch action {
+            case .send(let operation, let index): send(operation, index)
+            case .sendLater(let operation, let index): sendLater(operation, index)
+            case .end(let cause): failure = failure ?? cause
+            case .release(let removal): removals.append(removal)
+            case .restart(let index, let removal):
+                // A server may still execute the abandoned claim. A claim is recognized by the unique name of its receipt
+                // znode, so the next one needs another name.
+                removal.startIfClaimArrives()
+                newReceipts.withLock { $0[index] = RandomUUID.next() }
+                send(.first, index)
+            }
         }
-        let next = core.withLock { core -> Next in
-            guard var claim = core.claims[index] else { return .nothing }
-            let step = claim.handle(response)
+        ClaimRemoval.start(removals)
+        if let failure { end(failure) } else { advance() }
+    }
+
+    private func apply(_ response: ItemClaim.Response, _ index: Int, _ core: inout Core) -> [Action] {
+        guard var claim = core.claims.removeValue(forKey: index) else { return [] }
+        let step = claim.handle(response)
+        var release: [Action] { removal(of: index, claim, step).map { [.release($0)] } ?? [] }
+        guard !core.isFinished else { return release }
+        switch step {
+        case .send(let operation):
             core.claims[index] = claim
-            guard !core.isFinished else {
-                core.claims[index] = nil
-                return removal(of: index, claim, step).map { .release($0) } ?? .nothing
-            }
-            switch step {
-            case .send(let operation): return .send(operation)
-            case .sendLater(let operation): return .sendLater(operation)
-            case .failed(let failure):
-                core.claims[index] = nil
-                return .end(failure, removal(of: index, claim, step))
-            case .foreign:
-                core.claims[index] = nil
-                let detail =
-                    "\(paths(index).record) contains data that is not a claim record and was not overwritten; "
-                    + "delete that znode or use another path"
-                return .end(RequestFailure(.invalidArgument, detail: detail), nil)
-            case .notExecuted:
-                core.claims[index] = ItemClaim()
-                return .restart(abandoning: removal(of: paths(index), attempt: claim.attempt, zxid: nil))
-            case .taken:
-                core.claims[index] = nil
-                core.round.recordTaken(index)
-                return .advance
-            case .obtained(let zxid, let attempt, let previous):
-                core.claims[index] = nil
-                core.round.recordObtained(index)
-                core.obtained.append(
-                    Obtained(index: index, paths: paths(index), zxid: zxid, attempt: attempt, previous: previous))
-                return .advance
-            }
-        }
-        switch next {
-        case .send(let operation): send(operation, index)
+            return [.send(operation, index)]
         case .sendLater(let operation):
-            TimerThread.shared.schedule(at: .now + Self.busyPause) { [self] in
-                if core.withLock(\.isFinished) { return handle(.failed(RequestFailure(.cancelled)), index) }
-                // A server that rejects each request promptly would never let one time out.
-                guard ContinuousClock.now < deadline else {
-                    return handle(.failed(RequestFailure(.requestTimedOut)), index)
-                }
-                send(operation, index)
+            core.claims[index] = claim
+            return [.sendLater(operation, index)]
+        case .failed(let failure) where failure.code == .tooManyEphemeralNodes:
+            core.shortage = failure
+            core.round.recordLackOfRoom(for: index)
+            return []
+        case .failed(let failure): return release + [.end(failure)]
+        case .foreign:
+            let detail =
+                "\(paths(index).record) contains data that is not a claim record and was not overwritten; "
+                + "delete that znode or use another path"
+            return [.end(RequestFailure(.invalidArgument, detail: detail))]
+        case .notExecuted:
+            core.claims[index] = ItemClaim()
+            return [.restart(index, abandoning: removal(of: paths(index), attempt: claim.attempt, zxid: nil))]
+        case .taken:
+            core.round.recordTaken(index)
+            return []
+        case .obtained(let zxid, let attempt, let previous):
+            core.round.recordObtained(index)
+            core.obtained.append(
+                Obtained(index: index, paths: paths(index), zxid: zxid, attempt: attempt, previous: previous))
+            return []
+        }
+    }
+
+    private func sendLater(_ operation: ItemClaim.Operation, _ index: Int) {
+        TimerThread.shared.schedule(at: .now + Self.busyPause) { [self] in
+            if hasEnded { return handle(.failed(RequestFailure(.cancelled)), [index]) }
+            // A server that rejects each request promptly would never let one time out.
+            guard ContinuousClock.now < deadline else {
+                return handle(.failed(RequestFailure(.requestTimedOut)), [index])
             }
-        case .advance: advance()
-        case .end(let failure, let removal):
-            removal?.start()
-            end(failure)
-        case .release(let removal): removal.start()
-        case .restart(let removal):
-            // A server may still execute the abandoned claim. A claim is recognized by the unique name of its receipt
-            // znode, so the next one needs another name.
-            removal.startIfClaimArrives()
-            newReceipts.withLock { $0[index] = RandomUUID.next() }
-            send(.first, index)
-        case .nothing: break
+            send(operation, index)
         }
     }
 

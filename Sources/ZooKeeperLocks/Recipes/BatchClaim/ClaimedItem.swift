@@ -3,7 +3,7 @@ public struct ClaimedItem: Hashable, Sendable, Identifiable {
     /// The name of the item, as passed to the claim.
     public var id: String
     /// The fencing token of this claim, which is larger than that of every earlier owner of the item. Include it in
-    /// every write for the item.
+    /// every write for the item. Other items can have the same token.
     public var fencingToken: FencingToken
     /// The attempt number. It starts at 1, increases with each owner that does not release the item cleanly, and resets
     /// after a clean release. It also counts owners that never started the item, so it is not a count of failures.

@@ -21,6 +21,15 @@ struct ItemClaim: Sendable {
         case record([UInt8], Stat)
         case done
         case failed(RequestFailure)
+
+        init(_ result: RequestResult) {
+            switch result {
+            case .failure(let failure): self = .failed(failure)
+            case .success(.data(let data, let stat)): self = .record(data, stat)
+            case .success(.committed(let results)): self = results.firstStat.map { .claimed($0) } ?? .done
+            case .success: self = .failed(.unexpectedReply)
+            }
+        }
     }
 
     enum Step: Sendable {

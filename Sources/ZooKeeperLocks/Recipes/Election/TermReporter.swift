@@ -9,6 +9,8 @@ internal import CoreMetrics
 struct TermReporter: Sendable {
     private let path: NodePath
     private let logger: Logger
+    /// Set for a shard. An instance can have thousands of those, so they log only problems, at a limited rate.
+    private let shardClient: ZooKeeperClient?
     #if MetricsSupport
     private let isLeader: MetricsBackend.Flag?
     #endif
@@ -17,8 +19,10 @@ struct TermReporter: Sendable {
     init(_ election: LeaderElection) {
         path = election.path
         logger = election.client.configuration.logger
+        shardClient = election.recipe == .shard ? election.client : nil
         #if MetricsSupport
-        isLeader = (election.client.metricsBackend ?? .current)?.flag("zookeeper.election.leader", path: path)
+        let backend = election.recipe == .shard ? nil : (election.client.metricsBackend ?? .current)
+        isLeader = backend?.flag("zookeeper.election.leader", path: path)
         #endif
     }
 
@@ -26,6 +30,7 @@ struct TermReporter: Sendable {
     ///
     /// - Parameter resignsOnRequest: Whether the election itself ends the term after a revocation request.
     func reportTerm(of lease: Lease, resignsOnRequest: Bool) {
+        guard shardClient == nil else { return }
         #if MetricsSupport
         if let lower = isLeader?.raise() {
             _ = lease.holder.onLoss { _ in lower() }
@@ -57,6 +62,7 @@ struct TermReporter: Sendable {
         log(
             .warning,
             "leadership keeps ending within a second, so the candidate backs off; check why the leader's work ends",
+            forShard: "the work of a shard keeps ending within a second, so it starts less often; check why it ends",
             ["zookeeper.election.short-terms": "\(count)", "zookeeper.election.pause": "\(pause)"])
     }
 
@@ -66,6 +72,7 @@ struct TermReporter: Sendable {
         #endif
         log(
             .error, "the leader's work failed, so the candidate resigns and rejoins the election",
+            forShard: "the work of a shard failed, and starts again after a pause",
             ["zookeeper.error": "\("\(error)".sanitized)"])
     }
 
@@ -75,7 +82,18 @@ struct TermReporter: Sendable {
         guard !error.isCancellation else { return }
         log(
             .notice, "the leader's work threw an error after leadership was lost or revoked, or during a shutdown",
+            forShard: "the work of a shard threw an error while it was being stopped",
             ["zookeeper.error": "\("\(error)".sanitized)"])
+    }
+
+    private func log(
+        _ level: Logger.Level, _ message: Logger.Message, forShard shardMessage: StaticString,
+        _ metadata: Logger.Metadata
+    ) {
+        guard let shardClient else { return log(level, message, metadata) }
+        var metadata = metadata
+        metadata["zookeeper.lock.path"] = "\(path)"
+        shardClient.reportLimited(level, shardMessage, metadata: metadata)
     }
 
     private func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata) {

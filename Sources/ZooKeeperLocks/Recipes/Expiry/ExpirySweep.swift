@@ -11,10 +11,12 @@ final class ExpirySweep: Sendable {
 
     let parent: NodePath
     let lifetime: Duration
-    private let remove: Removal
+    private let progressType: any SweepProgress.Type
+    let remove: Removal
 
     /// - Parameter lifetime: The time after which a child expires.
-    init(under parent: NodePath, lifetime: Duration, remove: @escaping Removal) {
+    init(under parent: NodePath, lifetime: Duration, progress: any SweepProgress.Type, remove: @escaping Removal) {
+        progressType = progress
         self.parent = parent
         self.lifetime = lifetime.bounded
         self.remove = remove
@@ -23,18 +25,18 @@ final class ExpirySweep: Sendable {
     /// The time in which every child is inspected once. A child is therefore inspected three times before it is deleted.
     var period: Duration { max(lifetime / 2, Self.minimumPeriod) }
 
-    /// Returns whether a child with this name can belong to the application, rather than to the library.
-    static func mayExpire(_ name: String) -> Bool {
-        name != SweepPosition.name && name != RemovalFence.lockName && ChildName(name) != .anchor
-    }
-
     /// Makes the client take part in the sweep until a child that it may just have written has been deleted.
     ///
     /// - Parameter lifetime: The lifetime of that child, if it has its own.
     func recordWrite(lasting lifetime: Duration?, on client: ZooKeeperClient) {
         let longest = max(lifetime?.bounded ?? .zero, self.lifetime)
+        takePart(for: longest + period * 2, on: client)
+    }
+
+    /// Makes the client perform the steps that are due now or within `length`.
+    func takePart(for length: Duration, on client: ZooKeeperClient) {
         let sweeps = client.attachments.value(of: ExpirySweeps.self) { ExpirySweeps() }
-        sweeps.run(self, until: .now + (longest + period * 2).bounded, on: client)
+        sweeps.run(self, until: .now + length.bounded, on: client)
     }
 
     /// Performs a step if one is due.
@@ -42,39 +44,29 @@ final class ExpirySweep: Sendable {
     /// - Parameter mustStop: Whether to leave the rest of the step to other clients.
     /// - Returns: The time until the next step, or `nil` if another client is performing this one, or has crashed in it.
     func step(on client: ZooKeeperClient, mustStop: () -> Bool) async throws -> Duration? {
-        let stored = SweepPosition(under: parent, client)
-        guard let (position, childCount) = try await stored.read() else { return period }
+        let progress = progressType.init(under: parent, client)
+        guard let (position, childCount) = try await progress.read() else { return period }
         let length = SweepPlan.stepLength(period: period.milliseconds, childCount: childCount)
         // This time only decides when to look. The fence reads the servers' clock before anything is deleted.
         let lag = (client.serverClock.estimate ?? Owner.milliseconds) - position
         if (-ServerClock.tolerance..<length).contains(lag) { return .milliseconds(length - lag) }
 
         let start = ContinuousClock.now
-        let outcome: Void? = try await RemovalFence.with(under: parent, on: client, isHousekeeping: true) { fence in
-            try await inspectDueChildren(fence, on: client, mustStop: mustStop)
-        }
-        return outcome.map { .milliseconds(length) - (.now - start) }
-    }
-
-    private func inspectDueChildren(_ fence: RemovalFence, on client: ZooKeeperClient, mustStop: () -> Bool)
-        async throws
-    {
-        let stored = SweepPosition(under: parent, client)
-        // Another client may have advanced the position before this one acquired the lock.
-        guard let position = try await stored.read()?.position else { return }
-        let names = try await fence.listChildren(on: client).filter(Self.mayExpire)
-        var plan = SweepPlan(names: names, period: period.milliseconds, position: position, now: fence.time)
         var denial: LockError?
-        while let batch = plan.next() {
-            do {
-                try await remove(batch.names, fence, client)
-            } catch LockError.session(let error) where error.code == .notAuthorized {
-                denial = .session(error)
+        let isPerformed = try await progress.takeTurn { fence, position in
+            let names = try await fence.listChildren(on: client).filter { progressType.mayExpire($0) }
+            var plan = SweepPlan(names: names, period: period.milliseconds, position: position, now: fence.time)
+            while let batch = plan.next() {
+                do {
+                    try await remove(batch.names, fence, client)
+                } catch LockError.session(let error) where error.code == .notAuthorized {
+                    denial = .session(error)
+                }
+                await progress.write(batch.position)
+                if mustStop() { break }
             }
-            await stored.write(batch.position)
-            if mustStop() { break }
         }
-        await stored.deleteIfLast(fence)
         if let denial { throw denial }
+        return isPerformed ? .milliseconds(length) - (.now - start) : nil
     }
 }

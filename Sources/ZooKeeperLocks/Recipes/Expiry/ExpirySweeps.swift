@@ -114,11 +114,13 @@ final class ExpirySweeps: Sendable {
         let key = Key(sweep)
         let retryDelay = min(sweep.period / 4, client.sessionTimeout)
         // The jitter keeps the clients from all requesting the lock at the same moment.
-        let time = Uptime.now + max(pause ?? retryDelay, Self.minimumPause) * .random(in: 1...1.1)
+        let nextStep = Uptime.now + max(pause ?? retryDelay, Self.minimumPause) * .random(in: 1...1.1)
         state.withLock { [pause] state in
             if let timer = state.entries[key]?.timer { TimerThread.shared.cancel(timer) }
-            let isFinished = pause != nil && state.entries[key].map { $0.end <= start } == true
+            guard let end = state.entries[key]?.end else { return }
+            let isFinished = pause != nil && end <= start
             guard !isFinished else { return state.entries[key] = nil }
+            let time = pause == nil ? nextStep : min(nextStep, end)
             state.entries[key]?.timer = TimerThread.shared.schedule(atUptime: time) { [weak self, weak client] in
                 if let client { self?.enqueue(key, on: client) }
             }

@@ -51,8 +51,11 @@ struct RemovalFence: Sendable {
             return try result.get()
         } catch LockError.session(let error) where error.code == .quotaExceeded {
             let fence = try await CallPlan.unlimited.perform(with: client, on: parent) {
-                () async throws(ZooKeeperError) in
-                try await RemovalFence(withoutLock: lock.path, under: parent, client)
+                () async throws(ZooKeeperError) -> RemovalFence? in
+                guard let fence = try await raisingVersion(of: parent, client)?.fence else { return nil }
+                // A removal may have acquired the lock before the quota was full.
+                let contenderCount = try await client.exists(lock.path)?.numChildren ?? 0
+                return contenderCount == 0 ? fence : nil
             }
             guard let fence else { return nil }
             return try await body(fence)
@@ -82,28 +85,28 @@ struct RemovalFence: Sendable {
         }
     }
 
-    /// Creates the fence of a removal that cannot acquire the lock, because a full quota has no room for its znodes.
+    private init(parent: NodePath, writtenWith stat: Stat) {
+        time = stat.mtime
+        start = .now
+        lease = nil
+        self.parent = parent
+        version = stat.version
+    }
+
+    /// Returns a fence without a lock, and the parent's previous `Stat`. It raises the parent's version by writing the
+    /// same data back, so its deletes fail once another removal has raised that version again.
     ///
-    /// It raises the parent's version by writing the same data back, and then checks that the lock is free. Its deletes
-    /// fail once another removal has raised that version again.
-    ///
-    /// - Returns: `nil` if the parent is missing, another client wrote to it first, or the lock has a contender.
-    private init?(withoutLock lock: NodePath, under parent: NodePath, _ client: ZooKeeperClient)
-        async throws(ZooKeeperError)
+    /// - Returns: `nil` if the parent is missing, or another client wrote to it first.
+    static func raisingVersion(of parent: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError)
+        -> (fence: RemovalFence, previous: Stat)?
     {
         do {
             let (data, old) = try await client.get(parent)
             let new = try await client.direct.set(parent, data: data, version: old.version)
-            time = new.mtime
-            start = .now
-            lease = nil
-            self.parent = parent
-            version = new.version
-        } catch {
-            guard error.code == .badVersion || error.code == .noNode else { throw error }
+            return (RemovalFence(parent: parent, writtenWith: new), old)
+        } catch  where error.code == .badVersion || error.code == .noNode {
             return nil
         }
-        if let stat = try await client.exists(lock), stat.numChildren != 0 { return nil }
     }
 
     func listChildren(on client: ZooKeeperClient) async throws(LockError) -> [String] {

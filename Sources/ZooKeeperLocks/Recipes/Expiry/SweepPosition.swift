@@ -3,7 +3,7 @@ import ZooKeeper
 /// The znode in which the clients of an ``ExpirySweep`` share its position; see ``SweepPlan``.
 ///
 /// Without it, the position is the creation time of the parent. Losing it therefore only repeats work.
-struct SweepPosition: Sendable {
+struct SweepPosition: SweepProgress {
     /// No key has this name.
     static let name: String = "%sweep"
     private static let header: [UInt8] = Array("sweep 1\n".utf8)
@@ -17,7 +17,20 @@ struct SweepPosition: Sendable {
         self.client = client
     }
 
-    /// Returns the position and the number of the parent's children, or `nil` if it has none.
+    static func mayExpire(_ name: String) -> Bool {
+        name != Self.name && name != RemovalFence.lockName && ChildName(name) != .anchor
+    }
+
+    func takeTurn(_ step: (RemovalFence, _ position: Int64) async throws -> Void) async throws -> Bool {
+        let outcome: Void? = try await RemovalFence.with(under: parent, on: client, isHousekeeping: true) { fence in
+            // Another client may have advanced the position before this one acquired the lock.
+            guard let position = try await read()?.position else { return }
+            try await step(fence, position)
+            await deleteIfLast(fence)
+        }
+        return outcome != nil
+    }
+
     func read() async throws(ZooKeeperError) -> (position: Int64, childCount: Int)? {
         guard let stat = try await client.exists(parent), stat.numChildren > 0 else { return nil }
         let data = try await client.getIfExists(node)?.data ?? []

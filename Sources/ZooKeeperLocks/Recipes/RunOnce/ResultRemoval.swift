@@ -90,7 +90,7 @@ struct ResultRemoval: Sendable {
         }
         let removedCount = try await RemovalFence.with(under: parent, on: client) { fence in
             let all = try await fence.listChildren(on: client)
-            var names = all.filter(ExpirySweep.mayExpire)[...]
+            var names = all.filter(SweepPosition.mayExpire)[...]
             var count = 0
             // Once another removal has taken over, every further delete would fail.
             while !names.isEmpty, takeover.current == nil {

@@ -49,7 +49,7 @@ public struct ResultStore: Sendable {
         self.path = path
         self.timeToLive = timeToLive
         self.client = client
-        sweep = ExpirySweep(under: path, lifetime: timeToLive) { names, fence, client in
+        sweep = ExpirySweep(under: path, lifetime: timeToLive, progress: SweepPosition.self) { names, fence, client in
             let removal = ResultRemoval(client: client, parent: path, honorsTimeToLive: true)
             try await removal.remove(names, olderThan: timeToLive, at: fence.now, fence)
             try removal.checkCompletion()

@@ -162,8 +162,8 @@ import ZooKeeperLocks
         case .claim:
             let claims = try BatchClaim(path, client: client)
             while true {
-                let isMine = try await claims.withBatch(of: ["row"], upTo: 1) { batch in
-                    guard let item = batch.items.first else { return false }
+                let isMine = try await claims.withBatch(of: ["a", "row", "b"], upTo: 3) { batch in
+                    guard let item = batch.items.first(where: { $0.id == "row" }) else { return false }
                     try await increment(client, item.id, item.fencingToken)
                     return true
                 }

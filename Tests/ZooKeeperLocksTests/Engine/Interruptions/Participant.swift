@@ -44,6 +44,23 @@ struct Participant: Sendable {
         ledger.recordCompletion()
     }
 
+    /// Runs an instance of a group of two shards until nothing is left to do.
+    func runShards() async throws {
+        let shards = try client.shards("/r", count: 2)
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask {
+                try await shards.run { shard, lease in
+                    try await hold(lease, ["\(shard)"])
+                    // Work that returns would start again.
+                    _ = await Promise<Void>().valueUnlessCancelled()
+                }
+            }
+            group.addTask { _ = await isQuiet.valueUnlessCancelled() }
+            try await group.next()
+            group.cancelAll()
+        }
+    }
+
     /// Returns the job at `/r`. Its clock never advances, so exactly one period is due.
     func job() throws -> ScheduledJob {
         let options = ScheduledJob.Options(

@@ -36,7 +36,7 @@ struct SweptCall: Sendable {
         self.checkOutcome = checkOutcome
     }
 
-    static let all = locks + joinedCalls + changesOfStripes + changesOfPermits + results + jobs
+    static let all = locks + joinedCalls + changesOfStripes + changesOfPermits + results + jobs + shards
 }
 
 // MARK: Locks
@@ -324,4 +324,17 @@ extension SweptCall {
             }
         },
     ]
+}
+
+// MARK: Shards
+
+extension SweptCall {
+    private static let shards: [SweptCall] = [
+        SweptCall("shards") { try await $0.runShards() },
+        SweptCall("shards behind an election", earlierHolder: leadFirstShard) { try await $0.runShards() },
+    ]
+
+    private static let leadFirstShard: Step = { p in
+        try await p.client.election("/r/0").withLeadership { try await p.hold($0, ["0"]) }
+    }
 }

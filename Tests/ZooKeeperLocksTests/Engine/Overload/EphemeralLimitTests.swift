@@ -256,20 +256,21 @@ import ZooKeeperTestKit
 
     // MARK: Batch claims
 
-    @Test(.costly) func largeClaimNeedsRoomOnlyForTheItemsThatItGets() async throws {
+    @Test(.costly) func largeClaimTakesWhatFitsAndLeavesRoomForLocks() async throws {
         var configuration = configuration
         configuration.maximumEphemeralBytes = 56_000
         try await ensemble.with(configuration) { client in
             let (jobs, items) = (try client.batchClaim("/jobs"), (0..<800).map { "\($0)" })
             let first = try await jobs.claim(Array(items[..<400]), upTo: 400)
+            #expect(first.count == 400)
             #expect(try await jobs.claim(Array(items[..<400]), upTo: 400).isEmpty)
-            // These items are free, so the claim runs out of room and then waits.
-            async let second = jobs.claim(Array(items[400...]), upTo: 400)
-            try await waitUntil { first.session.services.queuedCallCount == 1 }
+            let second = try await jobs.claim(items, upTo: 800)
+            #expect(second.items.allSatisfy { $0.attempt == 1 })
+            #expect((41_000...42_000).contains(try await ephemeralBytes(client)))
+            try await client.keyedLock("/other").withLocks((0..<10).map(name)) { _ in }
             await first.release()
-            let batch = try await second
-            #expect(batch.count == 400 && batch.items.allSatisfy { $0.attempt == 1 })
-            await batch.release()
+            await second.release()
+            #expect(try await jobs.entries() == [])
         }
     }
 
@@ -311,11 +312,10 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func batchClaimWaitsForRoomAndFailsIfItCanNeverFit() async throws {
+    @Test func smallClaimWaitsForRoomForTheItemsThatCanFit() async throws {
         try await ensemble.with(configuration) { client in
             let jobs = try client.batchClaim("/jobs")
-            let error = await #expect(throws: LockError.self) { try await jobs.claim((0..<60).map(name), upTo: 60) }
-            #expect(error?.session?.code == .tooManyEphemeralNodes)
+            #expect(try await jobs.withBatch(of: (0..<60).map(name), upTo: 60) { $0.count } == 32)
             try await expectNoChildren(at: NodePath("/jobs/claims"), client, within: .seconds(60))
 
             let first = try await jobs.claim((0..<30).map(name), upTo: 30)

@@ -22,7 +22,9 @@ import ZooKeeperTestKit
             try await waitUntil { interceptor.held.contains(where: \.changesZnodes) }
             await waitForTimers(dueWithin: .seconds(2))
             #expect(hasReturned.current == nil)
-            try await waitUntil(within: .seconds(30)) { interceptor.held.count(where: \.changesZnodes) == items.count }
+            try await waitUntil(within: .seconds(30)) {
+                interceptor.held.flatMap(\.operations).count { $0.path.parent?.name == "claims" } == items.count
+            }
             interceptor.resume()
             try await worker.value
         }

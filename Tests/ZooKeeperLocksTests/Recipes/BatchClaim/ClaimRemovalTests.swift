@@ -47,7 +47,7 @@ import ZooKeeper
                 let jobs = try client.batchClaim("/jobs")
                 await (try await jobs.claim(["a"], upTo: 1)).release()
                 let stuck = try NodePath("/jobs/claims/b")
-                interceptor.setRule { $0.operations.first?.path == stuck ? .reject(.throttled) : .forward }
+                interceptor.setRule { $0.operations.contains { $0.path == stuck } ? .reject(.throttled) : .forward }
                 let call = Task { try await jobs.claim(["a", "b"], upTo: 2) }
                 try await waitForChildren(of: NodePath("/jobs/claims"), other, count: 1)
                 let record = try NodePath("/jobs/attempts/a")

@@ -11,7 +11,7 @@ import ZooKeeperTestKit
     private var configuration: ZooKeeperClient.Configuration { MemoryEnsemble.testConfiguration.logging(to: log) }
 
     private func keys(_ client: ZooKeeperClient) async throws -> [String] {
-        try await client.children("/paid").filter(ExpirySweep.mayExpire).sorted()
+        try await client.children("/paid").filter(SweepPosition.mayExpire).sorted()
     }
 
     private func storeResults(_ count: Int, _ client: ZooKeeperClient) async throws {

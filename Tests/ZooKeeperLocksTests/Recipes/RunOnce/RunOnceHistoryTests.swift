@@ -30,10 +30,10 @@ import _ZooKeeperMutex
     }
 
     private static let keyCount = 12
+    private let ensemble = InterceptedEnsemble()
 
     @Test(arguments: 0..<UInt64(TestSelection.size(40, quick: 4)))
     func eachKeyIsCompletedOnceAndLeavesNoZnodeAfterItsRemoval(seed: UInt64) async throws {
-        let ensemble = InterceptedEnsemble()
         let ledger = Ledger()
         try await ensemble.with { observer, _ in
             try await observer.create("/keys")
@@ -79,7 +79,11 @@ import _ZooKeeperMutex
                         let value = try await once.value { try await ledger.compute(key, $0, fails: fails) }
                         #expect(value == ledger.results.withLock { $0[key] })
                     } catch is Declined {}
-                    if let request = late.withLock({ $0.popLast() }) { _ = try? await client.perform(request) }
+                    if let request = late.withLock({ $0.popLast() }) {
+                        _ = try? await client.perform(request)
+                        // A request is late because of a stalled server, which the client has left or leaves now.
+                        await ensemble.reconnect(client)
+                    }
                 }
             }
         }

@@ -4,6 +4,7 @@ import _ZooKeeperMutex
 /// Sends a session's writes as its ``GroupCommit`` decides, and passes each result to the write's handler.
 final class GroupCommitDriver: Sendable {
     typealias Handler = @Sendable (Result<QueueWrite.Outcome, RequestFailure>) -> Void
+    typealias Submission = (write: QueueWrite, handler: Handler)
 
     private struct Caller: Sendable {
         var timeout: Duration
@@ -25,8 +26,11 @@ final class GroupCommitDriver: Sendable {
     private typealias Member = GroupCommit<Caller>.Member
 
     private let machine: Locked<GroupCommit<Caller>>
+    private let isCounted: Bool
 
-    init(window: Int) {
+    /// - Parameter isCounted: Whether the session counts the writes' ephemeral znodes, which have no reservation then.
+    init(window: Int, isCounted: Bool = false) {
+        self.isCounted = isCounted
         machine = Locked(GroupCommit(window: window))
     }
 
@@ -45,19 +49,35 @@ final class GroupCommitDriver: Sendable {
         }
     }
 
+    /// Sends writes now, in as few transactions as possible.
+    func send(_ writes: [Submission], in session: Session, timeout: Duration) {
+        let members = writes.map { Member(write: $0.write, context: Caller(timeout: timeout, handler: $0.handler)) }
+        let groups = machine.withLock { $0.addWithoutWaiting(members) }
+        // The session limits the requests in flight, and these wait behind a backlog only once.
+        session.batchRequests {
+            for group in groups { send(group, in: session) }
+        }
+    }
+
     /// Sends any waiting write to this queue now.
     func flush(_ path: NodePath, in session: Session) {
         if let group = machine.withLock({ $0.flush(path) }) { send(group, in: session) }
     }
 
     private func send(_ member: Member, in session: Session) {
-        session.submit(
-            member.write.request, deadline: .keepingPlace(after: member.context.timeout), owner: member.context.owner
-        ) {
-            [self] result in
+        send(member.write.request, for: member.context, owner: member.context.owner, in: session) { [self] result in
             if let next = machine.withLock({ $0.completeRequest() }) { send(next, in: session) }
             member.context.handler(member.write.outcome(of: result))
         }
+    }
+
+    private func send(
+        _ request: Request, for caller: Caller, owner: (any RequestOwner)?, in session: Session,
+        handler: @escaping @Sendable (RequestResult) -> Void
+    ) {
+        let deadline = RequestDeadline.keepingPlace(after: caller.timeout)
+        guard isCounted else { return session.submit(request, deadline: deadline, owner: owner, handler: handler) }
+        session.submitCounted(request, deadline: deadline, owner: owner, handler: handler)
     }
 
     /// Sends the writes whose calls have not ended, and fails the others.
@@ -83,8 +103,8 @@ final class GroupCommitDriver: Sendable {
 
     private func sendTransaction(_ group: [Member], in session: Session) {
         let writes = group.map(\.write)
-        let deadline = RequestDeadline.keepingPlace(after: group[0].context.timeout)
-        session.submit(QueueWrite.transaction(writes), deadline: deadline, owner: GroupOwner(group)) { [self] result in
+        send(QueueWrite.transaction(writes), for: group[0].context, owner: GroupOwner(group), in: session) {
+            [self] result in
             let (resolution, next) = machine.withLock { $0.completeTransaction(writes, result) }
             if case .resendSeparately = resolution {
                 for member in group { send([member], in: session) }

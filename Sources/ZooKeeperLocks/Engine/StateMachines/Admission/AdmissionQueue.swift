@@ -195,14 +195,17 @@ struct AdmissionQueue<Waiter> {
         return call.waiter
     }
 
+    /// The size of the session's ephemeral paths at which claims stop growing beyond their reservations. The rest is left
+    /// to other calls.
+    var shareOfClaims: Int { limit - limit / 4 }
+
     /// Takes room for a claim's znodes, first from its reservation, or returns room if `bytes` is negative.
     ///
     /// - Returns: The number of bytes taken from the reservation, or `nil` if there is not enough room.
     mutating func draw(_ bytes: Int, from ticket: Ticket, countedBytes: Int) -> Int? {
         guard let call = calls[ticket], call.stage == .entering else { return nil }
         let drawn = min(bytes, call.demand.bytes - call.drawnBytes)
-        let reserve = reserve(atLevel: call.level)
-        guard drawn == bytes || room(after: bytes - drawn, countedBytes) >= reserve else { return nil }
+        guard drawn == bytes || room(after: bytes - drawn, countedBytes) >= limit - shareOfClaims else { return nil }
         calls.change(ticket) { $0.drawnBytes += drawn }
         reservedBytes -= drawn
         return drawn
