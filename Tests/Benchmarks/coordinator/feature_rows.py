@@ -97,6 +97,13 @@ def _once(name: str, title: str, is_cached: bool) -> Row:
     return Row(name, title, "call", (1, TASKS), request, ("earlier", "curator", "etcd", "postgresql"), units=_calls, rounds=(5, 3))
 
 
+def _batch(name: str, title: str, overlaps: bool) -> Row:
+    def request(count: int) -> Message:
+        return {"workload": "batches", "count": count, "sessions": SESSIONS, "batch_size": 50, "has_own_rows": not overlaps}
+
+    return Row(name, title, "item", (1_000, 10_000), request, ("earlier", "curator", "etcd", "postgresql"), rounds=(5, 3))
+
+
 def _znodes(operation: str) -> Row:
     def request(count: int) -> Message:
         return {"workload": "znodes", "operation": operation, "count": count, "tasks": TASKS}
@@ -138,10 +145,8 @@ ALL = [
     ),
     _once("once-new", "`RunOnce`: new keys", is_cached=False),
     _once("once-cached", "`RunOnce`: cache hits", is_cached=True),
-    Row(
-        "batch", "Batch claim", "item", (1_000, 10_000),
-        lambda count: {"workload": "batches", "count": count, "sessions": SESSIONS, "batch_size": 50}, ("postgresql",), rounds=(5, 3),
-    ),
+    _batch("batch", "Batch claim", overlaps=True),
+    _batch("batch-apart", "Batch claim, little overlap", overlaps=False),
     Row("jobs-start", "Jobs: delay until all start", "job", (100, 1_000), lambda count: {"workload": "jobs", "count": count}, rounds=(2, 2)),
     Row(
         "jobs-idle", "Jobs: CPU time in an idle second", "job", (100, 1_000),

@@ -53,6 +53,8 @@ public final class CuratorContender {
                 return new KeysWorkload(this).perform(request);
             case "once":
                 return new OnceWorkload(session(0), request).perform(request.path("is_cached").asBoolean(false));
+            case "batches":
+                return new BatchesWorkload(request).perform(this);
             case "arrivals":
                 return new ArrivalsWorkload(session(0), request).perform();
             case "fleet":

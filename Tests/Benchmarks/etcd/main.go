@@ -84,6 +84,6 @@ func main() {
 	ttl, servers = int(timeout.Seconds()), addresses
 	serve(etcd{}, map[string]func(request) *answer{
 		"keys": keys, "arrivals": arrivals, "fleet": fleet, "recovery": recovery, "idle": idle,
-		"chain": chainOfLocksOrLeaders, "hold-many": holdMany, "once": once,
+		"chain": chainOfLocksOrLeaders, "hold-many": holdMany, "once": once, "batches": batches,
 	})
 }

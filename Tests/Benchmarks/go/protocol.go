@@ -26,6 +26,7 @@ type request struct {
 	Rate       float64 `json:"rate"`
 	Count      int     `json:"count"`
 	BatchSize  int     `json:"batch_size"`
+	HasOwnRows bool    `json:"has_own_rows"`
 	IsCached   bool    `json:"is_cached"`
 	Recipe     struct{ Kind string }
 

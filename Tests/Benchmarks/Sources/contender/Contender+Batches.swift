@@ -7,12 +7,19 @@ extension Contender {
     static func batches(_ request: Request, _ sessions: Sessions) async throws -> Response {
         let clients = try await sessions.first(request.sessions ?? 8)
         let size = request.batchSize ?? 1
-        let table = RowTable(count: request.count ?? 1)
+        let count = request.count ?? 1
+        let table = RowTable(count: count)
         var response = try await timeCalls(clients.count, tasks: clients.count) { worker in
             let claim = try clients[worker].batchClaim(request.path)
-            // Like a query with a limit, this returns only enough candidates to keep all workers busy.
-            while case let rows = table.unfinished(limit: 2 * size * clients.count), !rows.isEmpty {
-                try await claim.withBatch(of: rows.shuffled(), upTo: size) { batch in
+            // Like a query with a limit, this returns only enough candidates to keep the workers busy.
+            func candidates() -> [String] {
+                guard request.hasOwnRows == true else {
+                    return table.unfinished(limit: 2 * size * clients.count).shuffled()
+                }
+                return table.unfinished(limit: 2 * size, from: worker * count / clients.count)
+            }
+            while case let rows = candidates(), !rows.isEmpty {
+                try await claim.withBatch(of: rows, upTo: size) { batch in
                     for item in batch.items { table.finish(item.id) }
                 }
             }
@@ -24,27 +31,25 @@ extension Contender {
 
 /// Stands in for the application's database.
 private final class RowTable: Sendable {
-    private struct State {
-        var isFinished: [Bool]
-        var firstUnfinished = 0
-    }
+    private let isFinished: Mutex<[Bool]>
 
-    private let state: Mutex<State>
+    init(count: Int) { isFinished = Mutex(Array(repeating: false, count: count)) }
 
-    init(count: Int) { state = Mutex(State(isFinished: Array(repeating: false, count: count))) }
+    var finishedCount: Int { isFinished.withLock { $0.count { $0 } } }
 
-    var finishedCount: Int { state.withLock { $0.isFinished.count { $0 } } }
-
-    func unfinished(limit: Int) -> [String] {
-        state.withLock { state in
-            let rows = state.isFinished.indices.dropFirst(state.firstUnfinished)
-            let unfinished = Array(rows.lazy.filter { [state] in !state.isFinished[$0] }.prefix(limit))
-            state.firstUnfinished = unfinished.first ?? state.isFinished.count
-            return unfinished.map(String.init)
+    /// Returns the next unfinished rows, and continues with the first row after the last.
+    func unfinished(limit: Int, from start: Int = 0) -> [String] {
+        isFinished.withLock { isFinished in
+            var rows: [String] = []
+            for offset in isFinished.indices where rows.count < limit {
+                let row = (start + offset) % isFinished.count
+                if !isFinished[row] { rows.append(String(row)) }
+            }
+            return rows
         }
     }
 
     func finish(_ row: String) {
-        state.withLock { if let index = Int(row) { $0.isFinished[index] = true } }
+        isFinished.withLock { if let index = Int(row) { $0[index] = true } }
     }
 }

@@ -55,6 +55,8 @@ struct Request: Codable, Sendable {
     /// The number of items, jobs or znodes.
     var count: Int?
     var batchSize: Int?
+    /// If `true`, each worker starts at its own part of the rows, instead of shuffling the first ones.
+    var hasOwnRows: Bool?
     /// If `true`, the results of `RunOnce` are stored before the timed calls.
     var isCached: Bool?
     var operation: ZnodeOperation?
