@@ -17,6 +17,7 @@ enum StoredFormat: String, CaseIterable {
     case exactCommandsAndEarlierPauses = "72612d0d"
     case startRecordsAndSweeps = "a0ee928d"
     case startRecordsOfTheirOwnKind = "52552aa1"
+    case shardAssignments = "882bc21d"
 
     /// Checks everything that the commit's scenario has stored.
     func check(_ stored: RestoredFixture) async throws {
@@ -84,6 +85,7 @@ enum StoredFormat: String, CaseIterable {
         case .startRecordsAndSweeps:
             try await stored.checkStartRecord()
             try await stored.checkResultStore()
+        case .shardAssignments: try await stored.checkShards()
         case .startRecordsOfTheirOwnKind: try await stored.checkStartRecord()
         }
     }

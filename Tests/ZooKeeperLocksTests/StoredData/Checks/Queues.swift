@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
@@ -77,6 +78,25 @@ extension RestoredFixture {
         #expect(leader.owner == queue.holder?.owner)
         #expect(leader.label == "leader")
         #expect(leader.data == Array("leader:8080".utf8))
+    }
+
+    /// A new instance respects the recorded count, and asks the recorded one for its last shard.
+    func checkShards() async throws {
+        try znode("/shards")
+        try znode("/shards/%assignment")
+        for name in ["%members", "0", "1"] {
+            _ = try await queue("/shards/\(name)", labels: ["web-2"])
+            for node in children(of: "/shards/\(name)") { try znode(node) }
+        }
+        let error = await #expect(throws: LockError.self) {
+            try await client.shards("/shards", count: 3).run { _, _ in }
+        }
+        #expect(error?.session?.detail.contains("use 2") == true)
+        let instance = Task { try await client.shards("/shards", count: 2).run { _, _ in } }
+        try await waitUntil { try await client.queue(of: "/shards/1").holder?.owner?.revocation != nil }
+        #expect(try await client.queue(of: "/shards/0").entries.count == 1)
+        instance.cancel()
+        try await instance.value
     }
 
     func checkNestedLocks() async throws {
