@@ -108,7 +108,9 @@ extension AdmissionQueue {
     ///
     /// - Returns: The arrival of the oldest call that was waiting for room or for the window.
     mutating func refresh() -> Uptime? {
-        let oldest = Self.heads(of: &lines.byGroup, calls).compactMap { calls[$0.ticket]?.since }.min()
+        let heads = Self.heads(of: &lines.byGroup, calls).compactMap { calls[$0.ticket] }
+        // Thousands of shards or jobs start together, which is no overload that an application could limit.
+        let oldest = heads.filter { !$0.demand.goesFirst || shortage != nil }.map(\.since).min()
         _ = Self.heads(of: &lines.byParent, calls)
         lines.rotation = lines.rotation.filter { lines.byParent[$0] != nil }[...]
         locks = locks.filter { $0.value.count > 0 || lines.byLock[$0.key] != nil }
