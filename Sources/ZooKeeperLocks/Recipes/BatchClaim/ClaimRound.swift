@@ -32,6 +32,8 @@ struct ClaimRound: Sendable {
     static let listingThreshold = 16
     /// After this many items have been obtained without a failure, groups have their first size again.
     private static let recoveryCount: Int = 128
+    /// With this many held items, the failed groups cost more than the others save.
+    private static let contentionThreshold: Int = 4
     private static let levelOfSingleItems: Int = 8
 
     private let names: [String]
@@ -44,12 +46,15 @@ struct ClaimRound: Sendable {
     private var knownHeld: Set<NodePath> = []
     private var delayedSinceListing: Int = 0
     private var isListing = false
-    private var level: Int = 0
+    private var level: Int
+    private var takenCount: Int = 0
     private var obtainedSinceFailure: Int = 0
     private(set) var inFlight: Set<Int> = []
     private(set) var obtained: [Int] = []
 
-    init(_ names: [String], wanted: Int, maximumGroupSize: Int) {
+    /// - Parameter wasContended: Whether the previous round ``isContended``, so that groups would probably only fail.
+    init(_ names: [String], wanted: Int, maximumGroupSize: Int, wasContended: Bool = false) {
+        level = wasContended ? Self.levelOfSingleItems : 0
         self.names = names
         self.wanted = wanted
         firstGroupSize = min(maximumGroupSize, wanted, names.count)
@@ -57,6 +62,8 @@ struct ClaimRound: Sendable {
 
     /// Whether no request is in flight and no more items need to be requested.
     var isFinished: Bool { inFlight.isEmpty && !isListing && (obtained.count >= wanted || candidateCount == 0) }
+
+    var isContended: Bool { takenCount >= Self.contentionThreshold }
 
     private var candidateCount: Int { repeated.count + names.count - nextIndex }
 
@@ -95,6 +102,7 @@ struct ClaimRound: Sendable {
 
     mutating func recordTaken(_ index: Int) {
         inFlight.remove(index)
+        takenCount += 1
         delayedSinceListing += 1
     }
 

@@ -33,6 +33,7 @@ final class ClaimRun: RequestOwner {
 
     /// The pause before a request is sent again to a server that was too busy for it.
     private static let busyPause = Duration.milliseconds(50)
+    private static let contentionMemory: Duration = .seconds(600)
 
     private let recipe: BatchClaim
     private let session: Session
@@ -68,7 +69,8 @@ final class ClaimRun: RequestOwner {
         let groupSize = ClaimTransaction.capacity(
             pathLength: session.ephemeralSize(of: recipe.path) + longestName + ClaimPaths.reservedLength,
             ownerData: record, acl: recipe.options.acl)
-        let round = ClaimRound(items.map(\.id), wanted: wanted, maximumGroupSize: groupSize)
+        let wasContended = session.services.contendedClaims.withLock { $0.contains(recipe.path.hashValue, at: .now) }
+        let round = ClaimRound(items.map(\.id), wanted: wanted, maximumGroupSize: groupSize, wasContended: wasContended)
         core = Locked(Core(round: round, awaitsPrivacy: awaitsPrivacy))
     }
 
@@ -130,11 +132,20 @@ final class ClaimRun: RequestOwner {
             case .step(.list): list(forms)
             case .checkPrivacy: return checkPrivacy(isLast: true)
             case .finish(let obtained):
+                recordContention()
                 storeBatch(of: obtained)
                 ending.resolve(())
                 return
             case .nothing: return
             }
+        }
+    }
+
+    private func recordContention() {
+        let isContended = core.withLock(\.round.isContended)
+        let path = recipe.path.hashValue
+        session.services.contendedClaims.withLock { paths in
+            if isContended { paths.insert(path, until: .now + Self.contentionMemory) } else { paths.remove(path) }
         }
     }
 

@@ -48,6 +48,19 @@ import _ZooKeeperMutex
         }
     }
 
+    @Test func onlyTheCallAfterAContendedOneAvoidsGroups() async throws {
+        try await with { jobs, _, writes in
+            let other = try await jobs.claim(Array(items[..<10]), upTo: 10)
+            try await jobs.withBatch(of: Array(items[..<12]), upTo: 50) { #expect($0.count == 2) }
+            await other.release()
+            for expected in [51, 2] {
+                let before = writes.value
+                try await jobs.withBatch(of: items, upTo: 50) { _ in }
+                #expect(writes.value - before == expected)
+            }
+        }
+    }
+
     enum Fate: CaseIterable { case executed, lost, executedLate }
 
     @Test(arguments: Fate.allCases) func claimWithoutResponseLeavesOnlyItsBatch(fate: Fate) async throws {
