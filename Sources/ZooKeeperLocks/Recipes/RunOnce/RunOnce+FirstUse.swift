@@ -17,7 +17,7 @@ extension RunOnce {
     /// A release that stores a result too.
     struct JoinedRelease: Sendable {
         /// How long a caller waits for the response before the wait is supervised, which takes three more tasks.
-        static let patience: Duration = .milliseconds(25)
+        static let patience: Duration = .milliseconds(100)
 
         let record: [UInt8]
         let sentAt: ContinuousClock.Instant
