@@ -68,7 +68,8 @@ struct ClaimTransaction: Sendable {
     /// Returns the item of an operation, and the index that the operation would have in that item's own transaction.
     private func origin(ofOperation index: Int) -> (position: Int, operation: Int) {
         guard index >= itemCount else { return (index, ClaimPaths.ClaimIndex.claim) }
-        let (position, offset) = (index - itemCount).quotientAndRemainder(dividingBy: operations.count / itemCount - 1)
-        return (position, ClaimPaths.ClaimIndex.record + offset)
+        let laterOperationsPerItem = operations.count / itemCount - 1
+        let offset = index - itemCount
+        return (offset / laterOperationsPerItem, ClaimPaths.ClaimIndex.record + offset % laterOperationsPerItem)
     }
 }
