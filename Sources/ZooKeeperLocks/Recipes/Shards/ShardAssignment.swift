@@ -54,7 +54,8 @@ struct ShardAssignment: Codable, Hashable, Sendable {
         return version == Self.currentVersion && Set(all).count == all.count && all.allSatisfy { $0 >= 0 && $0 < count }
     }
 
-    var hasUnassignedShards: Bool { members.reduce(0) { $0 + $1.shards.count + $1.blocked.count } < count }
+    /// The shards that are free or offered.
+    var unassignedShards: Set<Int> { Set(0..<count).subtracting(members.flatMap { $0.shards + $0.blocked }) }
 
     func hasMember(among names: Set<String>) -> Bool { members.contains { names.contains($0.name) } }
 
@@ -84,8 +85,8 @@ struct ShardAssignment: Codable, Hashable, Sendable {
         }
         if situation.isStalled { skipUnresponsiveMembers(except: own) }
         offer(situation.unwanted, from: own)
-        takeFreeShards(for: own, preferring: situation.running)
-        takeOfferedShards(for: own)
+        takeFreeShards(for: own, preferring: situation.running, avoiding: situation.unwanted)
+        takeOfferedShards(for: own, avoiding: situation.unwanted)
         takeSurplus(for: own, avoiding: situation.unwanted)
     }
 
@@ -121,18 +122,21 @@ struct ShardAssignment: Codable, Hashable, Sendable {
         members[own].shards.removeAll(where: unwanted.contains)
     }
 
-    private mutating func takeFreeShards(for own: Int, preferring running: Set<Int>) {
+    private mutating func takeFreeShards(for own: Int, preferring running: Set<Int>, avoiding unwanted: Set<Int>) {
         let used = Set(members.flatMap { $0.shards + $0.blocked + $0.offered })
-        let free = (0..<count).filter { !used.contains($0) }
+        let free = (0..<count).filter { !used.contains($0) && !unwanted.contains($0) }
         let inOrder = free.filter(running.contains) + free.filter { !running.contains($0) }
         let taken = inOrder.prefix(shortfall(of: own))
         members[own].shards += taken
     }
 
-    private mutating func takeOfferedShards(for own: Int) {
+    private mutating func takeOfferedShards(for own: Int, avoiding unwanted: Set<Int>) {
         let smallShare = evenShare.quotient
         for index in members.indices where index != own {
-            while members[own].shards.count <= smallShare, let shard = members[index].offered.popLast() {
+            while members[own].shards.count <= smallShare,
+                let position = members[index].offered.lastIndex(where: { !unwanted.contains($0) })
+            {
+                let shard = members[index].offered.remove(at: position)
                 // The member that has offered it may take another shard in return.
                 members[own].shards.insert(shard, at: 0)
             }

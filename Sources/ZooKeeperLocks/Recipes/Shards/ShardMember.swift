@@ -6,8 +6,9 @@ import _ZooKeeperMutex
 struct ShardMember {
     typealias Work = @Sendable (_ shard: Int, Lease) async throws -> Void
 
-    /// How long an instance that stops spends on each of its two updates, which only save the others some time.
-    private static let departureLimit: Duration = .seconds(1)
+    /// How long an instance that has stopped spends on deleting an unused assignment.
+    private static let cleanupLimit: Duration = .seconds(1)
+    private static let retryPause: Duration = .milliseconds(200)
     /// The longest pause for each member before an update. All members react to a change, and only one write succeeds.
     private static let pausePerMember: Duration = .milliseconds(2)
 
@@ -81,7 +82,9 @@ struct ShardMember {
     }
 
     private func wait(for change: Promise<Void>, _ watches: [Watch], _ snapshot: AssignmentStore.Snapshot) async {
-        var deadlines = stall.map { [$0.start + patience(snapshot)] } ?? []
+        // Work that starts again does not report that it is waiting, because thousands of shards can keep failing.
+        var deadlines = [checkedAt + group.overdueTime]
+        if let stall { deadlines.append(stall.start + patience(snapshot)) }
         if let fullUntil, fullUntil > checkedAt { deadlines.append(fullUntil) }
         for case .waiting(let start, _) in workers.values.map(\.activity) where start + group.overdueTime > checkedAt {
             deadlines.append(start + group.overdueTime)
@@ -101,7 +104,7 @@ struct ShardMember {
 
     // MARK: Assignment
 
-    /// Takes this member's share, and starts its workers. Returns whether the snapshot is still the latest.
+    /// Takes this member's share, and starts its workers. Returns whether it can now wait for a change.
     private mutating func update(_ snapshot: AssignmentStore.Snapshot, as lease: Lease) async throws -> Bool {
         var assignment = snapshot.assignment
         assignment.update(in: situation(of: lease, snapshot))
@@ -114,9 +117,9 @@ struct ShardMember {
             }
             guard isWritten else { return false }
         }
-        revoked = []
+        let hadRevokedShards = !exchange(&revoked, with: []).isEmpty
         try run(assignment.shards(of: lease.node.nameString), under: lease)
-        return !isChanged
+        return !isChanged && !hadRevokedShards
     }
 
     private mutating func situation(of lease: Lease, _ snapshot: AssignmentStore.Snapshot) -> ShardAssignment.Situation
@@ -131,12 +134,14 @@ struct ShardMember {
             case .stopping: situation.unwanted.insert(shard)
             case .waiting(let start, _) where start + group.overdueTime > checkedAt: break
             case .waiting(_, isQueued: true): situation.overdue.insert(shard)
-            case .waiting(_, isQueued: false): withoutRoom.insert(shard)
+            case .waiting(let start, isQueued: false):
+                // A worker is not queued either while it pauses between two terms.
+                if start + group.overdueTime + TermBackoff.longestPause <= checkedAt { withoutRoom.insert(shard) }
             }
         }
         if !withoutRoom.isEmpty { fullUntil = checkedAt + group.overdueTime }
         if let fullUntil, fullUntil > checkedAt { situation.withoutRoom = withoutRoom }
-        if !snapshot.assignment.hasUnassignedShards {
+        if snapshot.assignment.unassignedShards.isSubset(of: situation.unwanted) {
             stall = nil
         } else if let stall, stall.zxid == snapshot.stat?.mzxid {
             situation.isStalled = stall.start + patience(snapshot) <= checkedAt
@@ -179,23 +184,29 @@ struct ShardMember {
         for worker in all { worker.drain() }
         if hasFailed { for worker in all { worker.cancel() } }
         let name = membership?.node.nameString
+        // Until this has succeeded, the shards that have stopped wait for the slowest one.
+        let departure = Task { [store] in
+            guard let name else { return }
+            while (try? await store.leave(name)) == nil { try await Task.sleep(for: Self.retryPause) }
+        }
         await withTaskCancellationHandler {
-            if let name { await briefly { [store] () async throws(ZooKeeperError) in try await store.leave(name) } }
             for worker in all { await worker.waitForEnd() }
         } onCancel: {
             TimerThread.shared.schedule(at: .now) { for worker in all { worker.cancel() } }
         }
+        departure.cancel()
+        _ = await departure.result
         // Closing the client would otherwise follow the release immediately.
         let endDelay = client.currentSession?.delayShutdownForCleanup(recordsWork: true)
         defer { endDelay?() }
         await membership.take()?.release()
-        if name != nil { await briefly { [store] () async throws(ZooKeeperError) in try await store.deleteIfUnused() } }
-    }
-
-    /// Sends requests whose failure is harmless, even if the task is cancelled.
-    private func briefly(_ requests: @escaping @Sendable () async throws(ZooKeeperError) -> Void) async {
-        guard client.state == .connected else { return }
-        await Task { try? await ZooKeeperClient.withDeadline(.now + Self.departureLimit, requests) }.value
+        guard name != nil, client.state == .connected else { return }
+        // The calling task may be cancelled.
+        await Task { [store] in
+            try? await ZooKeeperClient.withDeadline(.now + Self.cleanupLimit) { () async throws(ZooKeeperError) in
+                try await store.deleteIfUnused()
+            }
+        }.value
     }
 }
 

@@ -49,7 +49,7 @@ import ZooKeeperTestKit
                 let before = assignment
                 for name in acting.shuffled(using: &random) { update(name) }
                 guard assignment == before else { continue }
-                guard assignment.hasUnassignedShards else { return stalls }
+                guard !assignment.unassignedShards.isEmpty else { return stalls }
                 stalls += 1
                 update(acting[.random(in: acting.indices, using: &random)], isStalled: true)
             }
@@ -128,6 +128,17 @@ import ZooKeeperTestKit
         fleet.expectEvenShares()
         #expect(fleet.owners[shard] != before[shard])
         #expect(fleet.owners.count { before[$0.key] != $0.value } <= 3)
+    }
+
+    @Test(arguments: seeds) func shardThatNoMemberWantsIsNotPassedAround(seed: UInt64) {
+        var fleet = Fleet.settled(seed: seed)
+        for _ in 0..<5 { for name in fleet.acting { fleet.update(name, unwanted: [0]) } }
+        let settled = fleet.assignment
+        for name in fleet.acting {
+            fleet.update(name, unwanted: [0])
+            #expect(fleet.assignment == settled)
+        }
+        #expect(settled.unassignedShards == [0])
     }
 
     @Test(arguments: seeds) func overlappingChangesEndWithEvenShares(seed: UInt64) {

@@ -126,6 +126,27 @@ import MetricsTestKit
         }
     }
 
+    @Test func stoppedShardsMoveAlthoughTheirInstanceStopsInAnOutageAndOneHangs() async throws {
+        try await ShardFleet.with(shards: 4) { fleet in
+            let recovery = Promise<Void>()
+            defer { recovery.resolve(()) }
+            let leaving = try await fleet.start(
+                "leaving",
+                work: { shard, lease in
+                    if shard == 0 { await recovery.value() } else { try await ShardFleet.idle(shard, lease) }
+                })
+            try await fleet.waitForEvenShares(of: "leaving")
+            try await fleet.start("a")
+            try await fleet.waitForEvenShares(of: "leaving", "a")
+            try await fleet.ensemble.disconnect(leaving.client)
+            try await waitUntil { leaving.client.state != .connected }
+            leaving.task.cancel()
+            try await waitUntil { fleet.owners[1] == nil }
+            try await fleet.ensemble.reconnect(leaving.client)
+            try await fleet.waitForEvenShares(of: "a", shards: 3)
+        }
+    }
+
     @Test func revokedShardMovesToAnotherInstance() async throws {
         try await ShardFleet.with(shards: 6) { fleet in
             let client = try await fleet.start("a").client
