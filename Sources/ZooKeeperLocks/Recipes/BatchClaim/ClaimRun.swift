@@ -329,8 +329,9 @@ final class ClaimRun: RequestOwner {
             core.claims[index] = claim
             return [.sendLater(operation, index)]
         case .failed(let failure) where failure.code == .tooManyEphemeralNodes:
-            core.shortage = failure
             core.round.recordLackOfRoom(for: index)
+            // Items in flight have room. If they all turn out to be held, the batch is empty, which is no failure.
+            if core.round.inFlight.isEmpty { core.shortage = failure }
             return []
         case .failed(let failure): return release + [.end(failure)]
         case .foreign:
