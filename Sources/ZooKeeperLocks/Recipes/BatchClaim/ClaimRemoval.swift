@@ -24,6 +24,8 @@ struct ClaimRemoval: Sendable {
     /// How long a caller waits for removals that record no finished work.
     static let waitTimeout = Duration.seconds(1)
 
+    /// How long a removal waits for others with which to share its transaction.
+    private static let groupWaitLimit: Duration = .milliseconds(100)
     /// With pauses that double from 20 ms, these attempts take about five seconds.
     private static let maximumBlockedAttempts = 8
     private static let firstBlockedPause = Duration.milliseconds(20)
@@ -48,6 +50,8 @@ struct ClaimRemoval: Sendable {
         let releases = session.services.claimReleases
         if mayWait, writes.count == 1 {
             releases.submit(writes[0].write, in: session, timeout: first.requestTimeout, handler: writes[0].handler)
+            // A server that has stopped responding can still record finished work.
+            TimerThread.shared.schedule(at: .now + groupWaitLimit) { releases.flush(first.paths.record, in: session) }
         } else {
             releases.send(writes, in: session, timeout: first.requestTimeout)
         }

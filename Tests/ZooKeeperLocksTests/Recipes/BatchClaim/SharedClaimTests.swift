@@ -108,6 +108,19 @@ import _ZooKeeperMutex
         }
     }
 
+    @Test func finishedItemsAreSentWhileEarlierReleasesHaveNoResponse() async throws {
+        try await with { jobs, _, _ in
+            let batch = try await jobs.claim(items, upTo: 50)
+            ensemble.stall(.responsesAndEvents, of: jobs.client)
+            let releases = items.map { item in Task { await batch.release(item) } }
+            try await ensemble.with { other, _ in
+                try await waitUntil { try await other.children("/jobs/attempts").isEmpty }
+            }
+            await ensemble.endStalls()
+            for release in releases { await release.value }
+        }
+    }
+
     @Test func releasingAHeldItemCountsAsProgress() async throws {
         try await with { jobs, _, _ in
             let batch = try await jobs.claim(items, upTo: 3)
