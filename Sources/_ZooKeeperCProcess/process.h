@@ -1,6 +1,7 @@
 #ifndef CPROCESS_H
 #define CPROCESS_H
 
+#include <malloc.h>
 #include <spawn.h>
 #include <sys/prctl.h>
 #include <unistd.h>

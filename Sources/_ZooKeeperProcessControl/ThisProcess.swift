@@ -4,6 +4,9 @@ internal import _ZooKeeperCProcess
 /// Process-related system calls that Swift cannot make directly, because they are variadic or are declared only under
 /// feature macros that Swift's import of the C library does not define.
 package enum ThisProcess {
+    /// Makes all threads allocate from one arena. Otherwise each maps its own, which slows the start of a short-lived process.
+    package static func shareMallocArena() { mallopt(M_ARENA_MAX, 1) }
+
     /// Makes this process adopt its orphaned descendants. They are not reparented to PID 1, even after `setsid` and a
     /// double fork.
     ///

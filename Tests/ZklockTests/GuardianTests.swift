@@ -3,46 +3,51 @@ import Testing
 @testable import zklock
 
 @Suite struct GuardianTests {
-    private func transmit<Message: Decodable>(_ message: some Encodable, as type: Message.Type) throws -> Message? {
+    private func transmit<Value: BitwiseCopyable>(
+        _ value: some BitwiseCopyable, texts: [String] = [], as type: Value.Type
+    ) throws
+        -> (value: Value, texts: [String])?
+    {
         let (sender, receiver) = try #require(MessageSocket.pair())
         defer { for end in [sender, receiver] { end.close() } }
-        try #require(sender.send(message))
+        try #require(sender.send(value, texts: texts))
         return receiver.receive(type)
     }
 
     @Test(arguments: [
         GuardianRequest.start(
             .init(
-                path: "/a b", node: "/a b/x-lock-0000000001", token: "17", deadline: .max, killAfter: 5, margin: 6,
+                token: 17, deadline: .max, killAfter: 5, margin: 6,
                 takesTerminal: true, reportsTerminalSignals: true)),
         .extend(12), .signal(15), .resume, .stop, .resign,
     ])
     func requestsRoundTripThroughTheSocket(request: GuardianRequest) throws {
-        #expect(try transmit(request, as: GuardianRequest.self) == request)
+        #expect(try transmit(request, as: GuardianRequest.self)?.value == request)
     }
 
     @Test(arguments: [
         GuardianReport.started(pid: 12), .notStarted, .failed(2), .suspended(20), .stopping(overdue: true),
         .stopping(overdue: false), .resigning, .terminalSignal(2), .killing, .unfinished(15),
-        .ended(status: 256, stopped: true, left: 3),
+        .ended(status: 256, stopped: true, left: 3), .slowToStop(ProcessIDs(Array(1...20))),
     ])
     func reportsRoundTripThroughTheSocket(report: GuardianReport) throws {
-        #expect(try transmit(report, as: GuardianReport.self) == report)
+        #expect(try transmit(report, as: GuardianReport.self)?.value == report)
     }
 
-    /// JSON escapes every character of these paths, which have the largest sizes that `run` accepts.
+    /// These paths have the largest sizes that `run` accepts.
     @Test func largestStartRequestFitsIntoOneMessage() throws {
         func path(_ length: Int) -> String { "/" + String(repeating: "\"", count: length - 1) }
         let name = "/_c_00000000-0000-0000-0000-000000000000-lock-0000000001"
-        var start = GuardianRequest.Start(
-            path: path(4096), node: path(4096), token: "17", deadline: .max, killAfter: .max, margin: .max,
-            takesTerminal: true)
-        start.otherNodes = Array(repeating: path(80) + name, count: 100)
-        #expect(try transmit(GuardianRequest.start(start), as: GuardianRequest.self) == .start(start))
+        let start = GuardianRequest.Start(token: 17, deadline: .max, killAfter: .max, margin: .max, takesTerminal: true)
+        let names = GrantNames(
+            path: path(4096), node: path(4096), otherNodes: Array(repeating: path(80) + name, count: 100))
+        let message = try transmit(GuardianRequest.start(start), texts: names.texts, as: GuardianRequest.self)
+        #expect(message?.value == .start(start))
+        #expect(message?.texts == names.texts)
     }
 
-    @Test func messageOfAnotherTypeIsRejected() throws {
-        #expect(try transmit(GuardianReport.killing, as: GuardianRequest.self) == nil)
+    @Test func messageThatIsTooShortIsRejected() throws {
+        #expect(try transmit(Int32(1), as: GuardianRequest.self) == nil)
     }
 
     @Test func killIsDueBeforeTheLeaseExpires() {

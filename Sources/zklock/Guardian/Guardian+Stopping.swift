@@ -86,8 +86,8 @@ extension Guardian {
         processes.passRequestOn(by: stopSignal)
         // A suspended process cannot handle the signal until it is resumed.
         if stop.passCount == 1 { Descendants.send(SIGCONT, to: processes.search(), includingGroup: child) }
-        let slow = stop.passCount == 2 ? processes.search().prefix(10).map(\.pid) : []
-        if !slow.isEmpty { notify(.slowToStop(slow)) }
+        let slow = stop.passCount == 2 ? processes.search().map(\.pid) : []
+        if !slow.isEmpty { notify(.slowToStop(ProcessIDs(slow))) }
     }
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.

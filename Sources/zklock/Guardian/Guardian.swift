@@ -28,7 +28,7 @@ struct Guardian {
     private let terminal: ForegroundTerminal?
     private let originalMask: SignalMask
     /// The pending start request. It may be out of date if the guardian was suspended.
-    private var start: GuardianRequest.Start?
+    private var start: (request: GuardianRequest.Start, names: GrantNames)?
     /// Signals to forward once the command has started.
     private var pendingSignals: [Int32] = []
     var child: pid_t?
@@ -125,23 +125,23 @@ struct Guardian {
     }
 
     private mutating func receiveRequest() {
-        guard let request = socket.receive(GuardianRequest.self) else { killAllAndExit() }
-        handle(request)
+        guard let (request, texts) = socket.receive(GuardianRequest.self) else { killAllAndExit() }
+        handle(request, texts)
     }
 
-    private mutating func handle(_ request: GuardianRequest) {
+    private mutating func handle(_ request: GuardianRequest, _ texts: [String]) {
         switch request {
         // zklock has all the threads that it needs, so the process limit can no longer make it hang.
         case .ready: limitMonitor.stopChecking()
         // The guardian may close this session if zklock dies.
-        case .session(let text): crashRelease.session = SessionRecord(text: text)
+        case .session: crashRelease.session = texts.first.flatMap { SessionRecord(text: $0) }
         // zklock has released the previous term's lock, so that term's command no longer counts once it has ended.
         case .waiting: crashRelease.hasStartedCommand = hasCommand
         case .start(let start):
-            guard !hasCommand else { return }
+            guard !hasCommand, let names = GrantNames(texts: texts) else { return }
             limitMonitor.stopChecking()
             stop = StopPlan(deadline: start.deadline, killAfter: start.killAfter, margin: start.margin)
-            self.start = start
+            self.start = (start, names)
         case .extend(let deadline):
             stop.deadline = deadline
         case .signal(let number): forward(number)
@@ -155,7 +155,7 @@ struct Guardian {
         case .resign:
             guard isAboutToStart || hasCommand else { return }
             notify(.resigning)
-            forward(start?.stopSignal ?? stopSignal)
+            forward(start?.request.stopSignal ?? stopSignal)
         }
     }
 
@@ -204,7 +204,7 @@ struct Guardian {
         // Do not start a command that must be stopped immediately, because it might complete its work before the kill.
         guard BootTime.now < stop.stopDue else { return cancelStart() }
         self.start = nil
-        begin(start)
+        begin(start.request, start.names)
         for number in pendingSignals { forward(number) }
         pendingSignals = []
     }
@@ -217,17 +217,17 @@ struct Guardian {
     }
 
     /// Launches the command, and reports the result to zklock.
-    private mutating func begin(_ start: GuardianRequest.Start) {
+    private mutating func begin(_ start: GuardianRequest.Start, _ names: GrantNames) {
         // From now on, a crash of zklock releases the lock early only with `--release-after-crash`.
         crashRelease.hasStartedCommand = true
         stopSignal = start.stopSignal
         work = WorkOutcome(stopSignal: stopSignal, enclosing: enclosingStopSignals, waitsForAll: start.waitsForAll)
         setenv(WorkOutcome.variable, work.variableValue, 1)
-        setenv("ZKLOCK_PATH", start.path, 1)
+        setenv("ZKLOCK_PATH", names.path, 1)
         // This evaluates `NestedLock.all` while the environment still has the values set by the enclosing zklock.
-        setenv(NestedLock.variable, NestedLock.nodes(and: start.otherNodes + [start.node]), 1)
-        setenv("ZKLOCK_NODE", start.node, 1)
-        setenv("ZKLOCK_TOKEN", start.token, 1)
+        setenv(NestedLock.variable, NestedLock.nodes(and: names.otherNodes + [names.node]), 1)
+        setenv("ZKLOCK_NODE", names.node, 1)
+        setenv("ZKLOCK_TOKEN", "\(start.token)", 1)
         if let periodStart = start.periodStart { setenv("ZKLOCK_PERIOD_START", "\(periodStart)", 1) }
         let takesTerminal = start.takesTerminal && terminal?.isJobInForeground == true
         let process = ChildProcess(

@@ -75,7 +75,7 @@ final class GuardianLink: Sendable {
         self.pid = pid
         socket = parentEnd
         DetachedThread.start("zk-reports") { [exited] in
-            while let report = parentEnd.receive(GuardianReport.self) { onReport(report) }
+            while let (report, _) = parentEnd.receive(GuardianReport.self) { onReport(report) }
             onReport(nil)
             // The socket has closed, so the guardian has exited or is about to.
             waitpid(pid, nil, 0)
@@ -83,19 +83,19 @@ final class GuardianLink: Sendable {
         }
     }
 
-    func send(_ request: GuardianRequest) {
-        socket.send(request)
+    func send(_ request: GuardianRequest, texts: [String] = []) {
+        socket.send(request, texts: texts)
     }
 
     /// Sends the start request, then keeps the guardian updated with the lease deadline.
     ///
     /// - Parameter period: The interval between deadline updates.
-    func start(_ start: GuardianRequest.Start, with lease: Lease, every period: Duration) {
+    func start(_ start: GuardianRequest.Start, _ names: GrantNames, with lease: Lease, every period: Duration) {
         state.withLock { state in
             state.lease = lease
             state.lastDeadline = start.deadline
         }
-        send(.start(start))
+        send(.start(start), texts: names.texts)
         scheduleDeadlineUpdate(lease, period)
     }
 
@@ -106,7 +106,7 @@ final class GuardianLink: Sendable {
 
     /// Asks the guardian to exit.
     func shutDown() {
-        send(.session(""))
+        send(.session)
         socket.finish()
         // A suspended guardian would not notice the closed socket, so kill it after a timeout.
         TimerThread.shared.schedule(at: .now + Self.exitTimeout) { [self] in killGuardian() }

@@ -1,15 +1,14 @@
 import Glibc
 
-/// A request from zklock to its guardian. Each request is one JSON message. The format is unversioned because both ends
-/// run the same binary.
-enum GuardianRequest: Hashable, Sendable, Codable {
+/// A request from zklock to its guardian; see ``MessageSocket``.
+enum GuardianRequest: Hashable, Sendable, BitwiseCopyable {
     /// zklock has connected, so it has created all the threads that it needs.
     case ready
-    /// The text of zklock's `SessionRecord`, which is empty once zklock ends the session itself; see ``CrashRelease``.
-    case session(String)
+    /// Its text is that of zklock's `SessionRecord`. It has none once zklock ends the session itself; see ``CrashRelease``.
+    case session
     /// zklock has released the lock of its previous term, and waits again.
     case waiting
-    /// The lock was acquired, so start the command.
+    /// The lock was acquired, so start the command. Its texts are those of the ``GrantNames``.
     case start(Start)
     /// The lease is valid until this instant; see ``BootTime``.
     case extend(Int64)
@@ -23,10 +22,8 @@ enum GuardianRequest: Hashable, Sendable, Codable {
     /// processes.
     case resign
 
-    struct Start: Hashable, Sendable, Codable {
-        var path: String
-        var node: String
-        var token: String
+    struct Start: Hashable, Sendable, BitwiseCopyable {
+        var token: Int64
         /// When the lease expires.
         var deadline: Int64
         /// The time between the stop signal and SIGKILL.
@@ -43,13 +40,39 @@ enum GuardianRequest: Hashable, Sendable, Codable {
         var reportsTerminalSignals = false
         /// The start of the `--once-per` period, in seconds since 1970.
         var periodStart: Int64?
-        /// The znodes of the locks that `--also` specifies.
-        var otherNodes: [String] = []
     }
 }
 
+/// The paths that a command receives in its environment.
+struct GrantNames: Sendable {
+    var path: String
+    var node: String
+    /// The znodes of the locks that `--also` specifies.
+    var otherNodes: [String] = []
+
+    var texts: [String] { [path, node] + otherNodes }
+}
+
+extension GrantNames {
+    init?(texts: [String]) {
+        guard texts.count >= 2 else { return nil }
+        self.init(path: texts[0], node: texts[1], otherNodes: Array(texts.dropFirst(2)))
+    }
+}
+
+/// The first ten of some process IDs, in a value of a fixed size.
+struct ProcessIDs: Hashable, Sendable, BitwiseCopyable {
+    private var storage: SIMD16<Int32> = .zero
+
+    init(_ processes: [Int32]) {
+        for (index, process) in processes.prefix(10).enumerated() { storage[index] = process }
+    }
+
+    var all: [Int32] { storage.indices.map { storage[$0] }.filter { $0 != 0 } }
+}
+
 /// A report from the guardian to zklock.
-enum GuardianReport: Hashable, Sendable, Codable {
+enum GuardianReport: Hashable, Sendable, BitwiseCopyable {
     case started(pid: Int32)
     /// The command was not started, because the lock was lost, or about to be lost.
     case notStarted
@@ -67,7 +90,7 @@ enum GuardianReport: Hashable, Sendable, Codable {
     /// The command has exited, and the guardian is waiting for the processes that it started.
     case waitingForDescendants
     /// These are some of the processes that are still running, although they were asked to stop.
-    case slowToStop([Int32])
+    case slowToStop(ProcessIDs)
     /// This signal has asked the work to stop, so it may be unfinished whatever status the next report has.
     case unfinished(Int32)
     /// The remaining processes are being killed.

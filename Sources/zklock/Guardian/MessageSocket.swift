@@ -1,8 +1,10 @@
-import FoundationEssentials
 import Glibc
 import ZooKeeper
 
 /// One end of a socket pair that preserves message boundaries, and detects when the other end closes for any reason.
+///
+/// A message is the memory of a fixed-size value, followed by any texts, each of which ends with a zero. That needs no
+/// version, because both ends run the same binary. `Codable` would spend milliseconds on its first conformance lookups.
 struct MessageSocket: Sendable {
     let descriptor: Int32
 
@@ -17,9 +19,10 @@ struct MessageSocket: Sendable {
     ///
     /// - Returns: Whether the message was queued for delivery.
     @discardableResult
-    func send(_ message: some Encodable) -> Bool {
-        guard let json = try? JSONEncoder().encode(message) else { return false }
-        return json.withUnsafeBytes { bytes in
+    func send(_ value: some BitwiseCopyable, texts: [String] = []) -> Bool {
+        var message = withUnsafeBytes(of: value) { [UInt8]($0) }
+        for text in texts { message += Array(text.utf8) + [0] }
+        return message.withUnsafeBytes { bytes in
             while true {
                 let count = Glibc.send(
                     descriptor, bytes.baseAddress, bytes.count, Int32(MSG_DONTWAIT) | Int32(MSG_NOSIGNAL))
@@ -31,14 +34,18 @@ struct MessageSocket: Sendable {
 
     /// Waits for a message.
     ///
-    /// - Returns: The message, or `nil` if the other end is closed or has sent something else.
-    func receive<Message: Decodable>(_ type: Message.Type) -> Message? {
+    /// - Returns: The message, or `nil` if the other end is closed or has sent too little.
+    func receive<Value: BitwiseCopyable>(_ type: Value.Type) -> (value: Value, texts: [String])? {
         // A ZooKeeper path is at most 4096 bytes long, and the largest message contains two paths. It also has the
-        // znodes for `--also`, whose total size `RunCommand` limits. Escaping can double the length of each.
-        var buffer = [UInt8](repeating: 0, count: 65_536)
+        // znodes for `--also`, whose total size `RunCommand` limits.
+        var buffer = [UInt8](repeating: 0, count: 32_768)
+        let size = MemoryLayout<Value>.size
         while true {
             let count = recv(descriptor, &buffer, buffer.count, 0)
-            if count > 0 { return try? JSONDecoder().decode(type, from: Data(buffer[..<count])) }
+            if count >= size {
+                let texts = buffer[size..<count].split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
+                return (buffer.withUnsafeBytes { $0.loadUnaligned(as: type) }, texts)
+            }
             guard count < 0, errno == EINTR else { return nil }
         }
     }

@@ -3,6 +3,7 @@ import Glibc
 import Logging
 import ZooKeeper
 public import ZooKeeperLocks
+import _ZooKeeperProcessControl
 import _ZooKeeperToolArguments
 
 /// The options shared by the subcommands that run a command under a lock.
@@ -137,6 +138,7 @@ struct CommandOptions: ParsableArguments {
 
     /// Executes `plan`, then exits with the command's status or with one of zklock's own.
     func execute(_ plan: RunPlan) throws -> Never {
+        ThisProcess.shareMallocArena()
         var plan = plan
         // The run enforces `connectLimit` itself. The client's timeout is set later than that, because the client waits
         // for its threads before it reports a timeout.

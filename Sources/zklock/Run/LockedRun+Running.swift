@@ -41,7 +41,7 @@ extension LockedRun {
         await reporter.flush(within: Self.flushTimeout)
         guardian.start(
             GuardianRequest.Start(
-                path: plan.path.string, node: lease.node.string, token: "\(lease.fencingToken)",
+                token: lease.fencingToken.rawValue,
                 deadline: BootTime.nanoseconds(lease.validUntil), killAfter: killAfter.nanoseconds,
                 margin: margin.nanoseconds,
                 // In a pipeline, other processes in the job may be using the terminal. In that case the command becomes
@@ -50,8 +50,9 @@ extension LockedRun {
                 stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll,
                 // Without these options, zklock exits with the command anyway and does not need the reports.
                 reportsTerminalSignals: plan.isElection || plan.holdFor != nil || plan.firing != nil,
-                periodStart: plan.firing.map { $0.period.times.lowerBound / 1000 },
-                otherNodes: lease.nodes.dropFirst().map(\.string)),
+                periodStart: plan.firing.map { $0.period.times.lowerBound / 1000 }),
+            GrantNames(
+                path: plan.path.string, node: lease.node.string, otherNodes: lease.nodes.dropFirst().map(\.string)),
             with: lease, every: timeout / 40)
     }
 
@@ -130,7 +131,7 @@ extension LockedRun {
         case .waitingForDescendants:
             reporter.detail("the command has exited; waiting for the processes that it started")
         case .slowToStop(let processes):
-            reporter.error("\(plan.path): keeping the lock until the command's processes \(processes) have exited")
+            reporter.error("\(plan.path): keeping the lock until the command's processes \(processes.all) have exited")
         case .unfinished(let signal): workStoppedBy = signal
         case .killing: reporter.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):

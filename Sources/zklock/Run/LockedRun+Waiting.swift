@@ -30,7 +30,7 @@ extension LockedRun {
     mutating func wait() {
         var plan = plan
         // The guardian needs each session's record, so that it can close the session if zklock dies.
-        plan.configuration.onNewSession = { [guardian] in guardian.send(.session($0.text)) }
+        plan.configuration.onNewSession = { [guardian] in guardian.send(.session, texts: [$0.text]) }
         waiter = Task { [plan, guardian, continuation, client, lease, waitStart] in
             do {
                 // Release the previous term's lease first. Its znode may still exist and would block the new one.

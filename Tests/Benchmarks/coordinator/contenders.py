@@ -82,6 +82,16 @@ def build_product(name: str, package: str = HERE, folder: str = os.path.join(HER
     return os.path.join(folder, "release", name)
 
 
+@functools.cache
+def build_packaged_zklock() -> str:
+    """Builds the Debian package, and returns its zklock, which is what users run."""
+    folder = _built("deb")
+    script = os.path.join(HERE, "..", "..", "examples", "zklock", "build-deb")
+    package = _run([script, "--scratch-path", folder, "--output", folder]).splitlines()[-1]
+    _run(["dpkg-deb", "--extract", package, os.path.join(folder, "root")])
+    return os.path.join(folder, "root", "usr", "bin", "zklock")
+
+
 def build_lock_service() -> str:
     install("libsqlite3-dev")
     return build_product("lock-service", os.path.join(HERE, "..", "..", "examples", "Services"))

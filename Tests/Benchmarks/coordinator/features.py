@@ -124,7 +124,7 @@ class FeatureBench(Bench):
         request = b""
         if entry.name == contenders.OURS:
             arguments = [lock, "--", "true"] if operation == "run" else [self.parent]
-            command = [contenders.build_product("zklock"), operation, "--servers", address, *arguments]
+            command = [contenders.build_packaged_zklock(), operation, "--servers", address, *arguments]
         elif entry.name == RAW_C:
             fields = {"workload": "cycle", "path": lock, "cycles": 1} if operation == "run" else {"workload": "search", "path": self.parent}
             command, request = [*entry.command, str(SESSION_TIMEOUT_MS), address], json.dumps(fields).encode() + b"\n"
@@ -186,7 +186,7 @@ def prepare(rows: list[Row], entries: list[contenders.Entry]) -> None:
         contenders.build_product("kit-contender")
     if "command" in interfaces:
         contenders.install("etcd-client", "time")
-        contenders.build_product("zklock")
+        contenders.build_packaged_zklock()
     if "http" in interfaces:
         contenders.build_lock_service()
         contenders.build_http_client()
