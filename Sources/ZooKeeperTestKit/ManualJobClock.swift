@@ -8,28 +8,42 @@ public import FoundationEssentials
 public import Foundation
 #endif
 
-/// A clock for a `ScheduledJob` that moves only when a test moves it.
+/// A clock for a `ScheduledJob` or a `JobSet` that moves only when a test moves it.
 ///
 /// Pass it as `ScheduledJob.Options.clock` to every instance of the job. An instance is *idle* while it sleeps on this
-/// clock, which it does until its next period or retry.
+/// clock, which it does until its next period or retry. A set is idle while each of its running bodies sleeps on it too.
 ///
 /// This type needs no server and no package trait.
 public final class ManualJobClock: JobClock {
+    private struct Sleeper {
+        var deadline: Date
+        var wakeUp: Promise<Void>
+        let isInstance: Bool = JobSleep.isIdle
+        let set: JobSleep.SetInstance? = JobSleep.set
+    }
+
     private struct State {
         var now: Date
-        var sleepers: [(deadline: Date, isInstance: Bool, wakeUp: Promise<Void>)] = []
+        var sleepers: [Sleeper] = []
         /// Resolved when the next task starts to sleep.
         var nextSleeper = Promise<Void>()
+
+        var idleInstanceCount: Int {
+            sleepers.count { sleeper in
+                guard let set = sleeper.set else { return true }
+                return sleeper.isInstance && sleepers.count { !$0.isInstance && $0.set?.id == set.id } >= set.busyJobs
+            }
+        }
 
         mutating func move(to date: Date) {
             let isSetBack = date < now
             now = date
-            wake { deadline, _ in isSetBack || deadline <= date }
+            wake { isSetBack || $0.deadline <= date }
         }
 
-        mutating func wake(where isDue: (_ deadline: Date, _ isInstance: Bool) -> Bool) {
-            for sleeper in sleepers where isDue(sleeper.deadline, sleeper.isInstance) { sleeper.wakeUp.resolve(()) }
-            sleepers.removeAll { isDue($0.deadline, $0.isInstance) }
+        mutating func wake(where isDue: (Sleeper) -> Bool) {
+            for sleeper in sleepers where isDue(sleeper) { sleeper.wakeUp.resolve(()) }
+            sleepers.removeAll(where: isDue)
         }
     }
 
@@ -55,7 +69,7 @@ public final class ManualJobClock: JobClock {
     /// therefore does not return while a body hangs, or after `run` has returned because the schedule has ended. Set
     /// ``now`` in those cases. The instances handle any earlier pause, resumption or request before the clock moves.
     ///
-    /// Each `run` call or service is one instance. If `instances` is too small, the clock moves while the other
+    /// Each `run` call or service is one instance, even that of a set. If `instances` is too small, the clock moves while the other
     /// instances are still starting or running, so they skip periods. If it is too large, the call waits until it is
     /// cancelled.
     ///
@@ -68,10 +82,10 @@ public final class ManualJobClock: JobClock {
         while true {
             try Task.checkCancellation()
             let (nextSleeper, isDone) = state.withLock { state -> (Promise<Void>?, Bool) in
-                guard state.sleepers.count >= instances else { return (state.nextSleeper, false) }
+                guard state.idleInstanceCount >= instances else { return (state.nextSleeper, false) }
                 guard hasWokenInstances else {
                     // The watch event for an operation may still be on its way to an instance.
-                    state.wake { _, isInstance in isInstance }
+                    state.wake(where: \.isInstance)
                     hasWokenInstances = true
                     return (nil, false)
                 }
@@ -94,12 +108,13 @@ public final class ManualJobClock: JobClock {
                 wakeUp.resolve(())
                 return
             }
-            state.sleepers.append((date, JobSleep.isIdle, wakeUp))
+            state.sleepers.append(Sleeper(deadline: date, wakeUp: wakeUp))
             state.nextSleeper.resolve(())
             state.nextSleeper = Promise()
         }
         guard await wakeUp.valueUnlessCancelled() == nil else { return }
         state.withLock { $0.sleepers.removeAll { $0.wakeUp === wakeUp } }
-        throw CancellationError()
+        // An instance must not miss that it was woken at the same moment.
+        if wakeUp.current == nil { throw CancellationError() }
     }
 }

@@ -33,12 +33,12 @@ struct RollingUpdateTests {
     }
 
     /// Each version fails in every third period, so that the other one has to complete it. They race for the rest.
-    @Test(arguments: Release.tested.dropFirst(), [false, true])
-    func bothVersionsShareAJobAndCompleteEachPeriodOnce(release: Release, hasJitter: Bool) async throws {
+    @Test(arguments: Release.tested.dropFirst(), ["", "-jitter", "-set/key"])
+    func bothVersionsShareAJobAndCompleteEachPeriodOnce(release: Release, variant: String) async throws {
         let programs: [Worker.Program] = [.released(release), .ours]
-        let job = "/job-\(release)" + (hasJitter ? "-jitter" : "")
+        let job = "/job-\(release)\(variant)"
         try await InteropServer.withClient { server, client in
-            for name in ["\(job)-minute", "\(job)-runs"] { try await client.create(name) }
+            for name in ["\(job)-minute", "\(job)-runs"] { try await client.createIfMissing(name) }
             let commands = try programs.enumerated().map { number, program in
                 try Programs.command(program) + [server.connectString, job, "job", "\(number)"]
             }

@@ -88,10 +88,11 @@ groups:
         expr: |
           max by (job, ensemble, path) (zookeeper_job_last_failed) == 1
           unless min by (job, ensemble, path) (zookeeper_job_paused) == 1
+          or max by (job, ensemble, path) (zookeeper_job_set_failed) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "the latest attempt of the job {{ $labels.path }} failed"
+          summary: "the latest attempt of a job at or under {{ $labels.path }} failed"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-scheduled-job-fails
 
       # A paused job counts as neither failed nor overdue, so only this rule reports a forgotten pause.

@@ -1,3 +1,5 @@
+import _ZooKeeperMutex
+
 extension ZooKeeperClient {
     /// Reads the data of a znode and sets a watch that fires when the data changes or the znode is deleted.
     ///
@@ -64,15 +66,25 @@ public final class Watch: Sendable {
     public let path: NodePath
     let id: WatchID
     private let session: Session
-    private let outcome: Promise<Result<WatchEvent, RequestFailure>>
+    private let outcome: Outcome
+
+    private final class Outcome: Sendable {
+        let result: Promise<Result<WatchEvent, RequestFailure>> = Promise()
+        let handler: Locked<(@Sendable () -> Void)?> = Locked(nil)
+
+        func callHandlerIfEnded() {
+            if result.current != nil { handler.withLock { $0.take() }?() }
+        }
+    }
 
     fileprivate init(_ session: Session, _ path: NodePath, _ kind: Session.WatchKind) throws(RequestFailure) {
         self.path = path
         self.session = session
-        let outcome = Promise<Result<WatchEvent, RequestFailure>>()
+        let outcome = Outcome()
         self.outcome = outcome
         id = try session.reserveObserversWatch(on: path, by: kind) { notification in
-            outcome.resolve(notification.map { WatchEvent($0.kind, path: path) })
+            outcome.result.resolve(notification.map { WatchEvent($0.kind, path: path) })
+            outcome.callHandlerIfEnded()
         }
     }
 
@@ -86,11 +98,20 @@ public final class Watch: Sendable {
     /// - Throws: ``ZooKeeperError`` with the code `sessionExpired` or `closed` if the session ends first, or
     ///   `cancelled` if the calling task is cancelled. Cancellation does not remove the watch.
     public func event() async throws(ZooKeeperError) -> WatchEvent {
-        switch await outcome.valueUnlessCancelled() {
+        switch await outcome.result.valueUnlessCancelled() {
         case .success(let event): return event
         case .failure(let failure): throw failure.error(operation: "watch", path: path)
         case nil: throw ZooKeeperError(.cancelled, operation: "watch", path: path)
         }
+    }
+
+    /// Whether the watch has fired or failed. Its event precedes any response that reflects the change.
+    package var hasEnded: Bool { outcome.result.current != nil }
+
+    /// Calls `handler` once the watch has fired or failed, unless a later call replaces it. It must not block.
+    package func onEnd(_ handler: @escaping @Sendable () -> Void) {
+        outcome.handler.withLock { $0 = handler }
+        outcome.callHandlerIfEnded()
     }
 
     /// Returns when one of `watches` fires or fails, at the deadline, or when the calling task is cancelled.

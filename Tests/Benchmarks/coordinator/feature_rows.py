@@ -147,7 +147,10 @@ ALL = [
     _once("once-cached", "`RunOnce`: cache hits", is_cached=True),
     _batch("batch", "Batch claim", overlaps=True),
     _batch("batch-apart", "Batch claim, little overlap", overlaps=False),
-    Row("jobs-start", "Jobs: delay until all start", "job", (100, 1_000), lambda count: {"workload": "jobs", "count": count}, rounds=(2, 2)),
+    Row(
+        "jobs-start", "Jobs: delay until all start", "job", (100, 1_000), lambda count: {"workload": "jobs", "count": count},
+        ("earlier",), rounds=(5, 3),
+    ),
     Row(
         "jobs-idle", "Jobs: CPU time in an idle second", "job", (100, 1_000),
         lambda count: {"workload": "idle-jobs", "count": count, "seconds": 4}, figure=_idle_cpu, rounds=(1, 1),

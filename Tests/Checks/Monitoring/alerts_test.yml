@@ -161,6 +161,16 @@ tests:
         exp_samples:
           - {labels: '{alertname="ScheduledJobFailed"}', value: 1}
 
+  - name: a job of a set fails
+    interval: 30s
+    input_series:
+      - {series: 'zookeeper_job_set_failed{job="shop",instance="a",path="/p"}', values: '0x1 3x60'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ScheduledJobFailed"}', value: 1}
+
   - name: a job hangs
     interval: 30s
     input_series:

@@ -1,5 +1,6 @@
 // Declarations that the documentation's code snippets refer to. They are compiled but never run.
 
+import Foundation
 import Logging
 import ZooKeeper
 import ZooKeeperFaultKit
@@ -67,6 +68,7 @@ func applyPendingMigrations() async throws {}
 func ship(_ order: String, token: FencingToken) async throws {}
 func merge(_ first: Int, _ second: Int) async throws {}
 func schedule(token: FencingToken) async throws {}
+func report(_ key: String, _ time: Date) async throws {}
 func consume(_ shard: Int, token: FencingToken) async throws {}
 func runTheScheduler(token: FencingToken) async throws {}
 func downloadPrices() async throws -> [String: Int] { standIn() }

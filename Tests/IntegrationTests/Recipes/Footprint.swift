@@ -120,6 +120,15 @@ struct Footprint: Sendable {
             try await client.runOnce(path + "/1", options: .init(acl: acl)).run { _ in }
             try await waitUntil { try await client.removeRunOnceResults(under: path, olderThan: .zero) == 1 }
         },
+        change("job set", records: ["/key"] + jobRecords.map { "/key" + $0 }) { client, acl in
+            let set = try client.jobSet(path, options: .init(acl: acl))
+            try set.setSchedules(["key": .every(.seconds(1))])
+            let hasRun = Promise<Void>()
+            let instance = Task { try await set.run { _, _, _ in hasRun.resolve(()) } }
+            await hasRun.value()
+            instance.cancel()
+            try await instance.value
+        },
         change("shards", records: []) { client, acl in
             let starts = Counter()
             let instance = Task {

@@ -82,15 +82,19 @@ private actor Instance {
 
     @Test func jobThatHangsAfterAConflictingStartKeepsNoLock() async throws {
         try await InterceptedEnsemble(tick: 500).with(Self.configuration) { client, interceptor in
-            let (instance, conflicts) = (Instance(), Counter())
+            let (instance, conflicts, reads) = (Instance(), Counter(), Counter())
             defer { instance.executor.allow(.max) }
-            // A start writes the job's record to read the leader's time, and then records the attempt in the history too.
+            // The history is read after the conflict, and again just before the second start.
             interceptor.setRule { request in
+                if case .get(let path, _) = request, path.name == JobHistory.nodeName, conflicts.value > 0,
+                    reads.add() == 2
+                {
+                    instance.executor.allow(0)
+                }
                 guard case .commit(let operations) = request, case .set(let path, _, _)? = operations.first else {
                     return .forward
                 }
                 if path.name == JobHistory.nodeName, conflicts.add() == 1 { return .reject(.badVersion) }
-                if path.name == JobRecord.nodeName, conflicts.value > 0 { instance.executor.allow(0) }
                 return .forward
             }
             let call = Task { try await instance.call(.job, on: client) {} }

@@ -115,19 +115,11 @@ public struct JobControl: Sendable {
             let state = try await store.readState()
             // If none of them is left, the job was removed. Any znodes that exist now belong to a new job, and must stay.
             if let unconfirmed, unconfirmed.isDisjoint(with: state.creationZxids) { return true }
-            var transaction = Transaction()
-            func delete<Value>(_ stored: Stored<Value>) {
-                if let version = stored.version { transaction.delete(store.node(of: Value.self), version: version) }
-            }
-            delete(state.control)
-            delete(state.history)
-            delete(state.record)
-            guard !transaction.isEmpty else { return true }
-            // An attempt that starts after this check changes the versions.
-            guard QueueNames(try await client.childrenIfExists(path) ?? []).contenders.isEmpty else {
+            guard let transaction = try await store.deletion(of: state) else {
                 throw error(
                     .notEmpty, "remove", "a run is in progress; stop the job's instances, or wait for it to end")
             }
+            guard !transaction.isEmpty else { return true }
             do throws(ZooKeeperError) {
                 return try await store.commitUnlessChanged(transaction)
             } catch {

@@ -6,7 +6,7 @@ public import FoundationEssentials
 public import Foundation
 #endif
 
-/// The wall clock that drives a ``ScheduledJob``. Tests can use `ManualJobClock` from `ZooKeeperTestKit`.
+/// The wall clock that drives a ``ScheduledJob`` or a ``JobSet``. Tests can use `ManualJobClock` from `ZooKeeperTestKit`.
 public protocol JobClock: Sendable {
     /// The current time.
     var now: Date { get }
@@ -17,9 +17,39 @@ public protocol JobClock: Sendable {
     func sleep(until date: Date) async throws
 }
 
+/// Tells a manual clock what the task that sleeps on it is.
 package enum JobSleep {
-    /// Whether the task that sleeps on a clock is an idle instance, which reads the job again if it is woken early.
-    @TaskLocal package static var isIdle = false
+    /// One call of `JobSet.run`.
+    package struct SetInstance: Sendable {
+        package let id: ObjectIdentifier
+        /// How many of its jobs are being checked or run. The instance is idle only while all of them sleep too.
+        package var busyJobs: Int = 0
+    }
+
+    /// Whether the task is an idle instance, which reads its jobs again if it is woken early.
+    @TaskLocal package static var isIdle: Bool = false
+    @TaskLocal package static var set: SetInstance?
+}
+
+extension JobClock {
+    /// Sleeps as an idle instance until `time`, or until `wait` returns. The clock resolves `wakeUp` to end that.
+    ///
+    /// - Returns: Whether the clock has ended the sleep before `time`, for example because it was set back.
+    @discardableResult
+    func idle(until time: Int64, resolving wakeUp: Promise<Void>, wait: () async -> Void) async -> Bool {
+        await withTaskGroup(of: Bool.self) { group in
+            group.addTask {
+                let end: Void? = try? await JobSleep.$isIdle.withValue(true) {
+                    try await sleep(until: Date(milliseconds: time))
+                }
+                wakeUp.resolve(())
+                return end != nil && now.milliseconds < time
+            }
+            await wait()
+            group.cancelAll()
+            return await group.next() ?? false
+        }
+    }
 }
 
 struct SystemJobClock: JobClock {
@@ -29,13 +59,16 @@ struct SystemJobClock: JobClock {
         var monitor = ClockMonitor(nil)
         // Timers do not follow adjustments of the wall clock, so read it again at least every ten seconds.
         while now < date, monitor.read().correction == 0 {
-            try await Task.sleep(for: .seconds(max(0.001, min(10, date.timeIntervalSinceNow))))
+            let pause = Duration.seconds(max(0.001, min(10, date.timeIntervalSinceNow)))
+            // A cancelled `Task.sleep` would keep its memory until its deadline.
+            await Promise<Void>().value(until: .now + pause, isCancellable: true)
+            try Task.checkCancellation()
         }
     }
 }
 
 /// Reads a job's clock, and detects when it has been corrected.
-struct ClockMonitor {
+struct ClockMonitor: Sendable {
     private let clock: (any JobClock)?
     private var last: (time: Int64, instant: ContinuousClock.Instant)
 

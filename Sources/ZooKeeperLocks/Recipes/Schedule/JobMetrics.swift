@@ -19,13 +19,17 @@ struct JobMetrics: Sendable {
     private let skipped: [JobNotice.SkipReason: Counter]
     #endif
 
-    init(_ path: NodePath, client: ZooKeeperClient) {
+    /// - Parameter hasGauges: `false` for the metrics that the jobs of a set share; see ``JobSetGauges``.
+    init(_ path: NodePath, client: ZooKeeperClient, hasGauges: Bool = true) {
         #if MetricsSupport
         let backend = client.metricsBackend ?? MetricsBackend.current
         let factory = backend?.factory
         let dimension = ("path", path.string)
         self.path = path
-        gauges = backend.map { backend in backend.attachments.value(of: JobGauges.self) { JobGauges(backend.factory) } }
+        let shared = backend.map { backend in
+            backend.attachments.value(of: JobGauges.self) { JobGauges(backend.factory) }
+        }
+        gauges = hasGauges ? shared : nil
         // Create the counters now, because a monitoring system cannot see an increase in a series that is new.
         skipped = JobNotice.SkipReason.allCases.reduce(into: [:]) { counters, reason in
             counters[reason] = factory.map {

@@ -63,6 +63,12 @@ struct JobPolicy: Sendable {
         timeline.position(at: now, started: record?.scheduled ?? finishedPeriod)
     }
 
+    /// Returns whether the record's attempt has failed or was interrupted. A cancelled one has not failed.
+    func hasFailed(_ record: JobRecord) -> Bool {
+        guard record.isCancelled != true else { return false }
+        return record.outcome == .running ? interruptedHolder == record.holder : record.outcome == .failed
+    }
+
     // MARK: Deciding
 
     /// Collects the notices about what has changed, and decides on a pending request or else on the current period.

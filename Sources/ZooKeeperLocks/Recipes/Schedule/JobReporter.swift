@@ -26,9 +26,9 @@ struct JobReporter: Sendable {
     let metrics: JobMetrics
     private let job: ScheduledJob
 
-    init(_ job: ScheduledJob) {
+    init(_ job: ScheduledJob, metrics: JobMetrics) {
         self.job = job
-        metrics = JobMetrics(job.path, client: job.client)
+        self.metrics = metrics
     }
 
     func report(_ notice: JobNotice) {
@@ -58,7 +58,10 @@ struct JobReporter: Sendable {
             log(.warning, "a scheduled job was removed, but this instance will create it again in its next period")
         case .recordIsAhead(let warning): log(.warning, "\(warning)")
         case .scheduleChanged(let previous):
-            log(.notice, "a job's schedule changes from '\(previous)' to '\(job.schedule.summary)'")
+            // The schedules of a set change routinely, and on one instance after the other.
+            log(
+                job.setPath == nil ? .notice : .debug,
+                "a job's schedule changes from '\(previous)' to '\(job.schedule.summary)'")
         case .dropped(let period):
             log(
                 .warning,
@@ -68,7 +71,7 @@ struct JobReporter: Sendable {
                 """, ["zookeeper.job.period": "\(period.timestamp)"])
         case .schedulesDiffer(let other):
             log(
-                .warning,
+                job.setPath == nil ? .warning : .debug,
                 """
                 the instances of a job have different schedules, so it runs at the times of both: this instance uses \
                 '\(job.schedule.summary)' and another uses '\(other)'; deploy one schedule to all instances
@@ -80,7 +83,8 @@ struct JobReporter: Sendable {
         metrics.countSkipped(count, reason)
         let message: Logger.Message =
             switch reason {
-            case .missed: "a scheduled job missed a period, because no instance was running or could acquire its lock"
+            case .missed:
+                "a scheduled job missed a period, because no instance was running, had room for it, or could acquire its lock"
             case .late: "a scheduled job skipped a period, because it is later than maximumLateness allows"
             case .paused: "a scheduled job skipped a period, because it is paused"
             }
@@ -95,7 +99,10 @@ struct JobReporter: Sendable {
             if attempt.request != nil {
                 (.warning, "a requested run of a scheduled job failed")
             } else if isCancelled {
-                (.notice, "a scheduled job was stopped with its instance, and another instance will repeat the attempt")
+                (
+                    .notice,
+                    "a scheduled job was stopped with its instance; the attempt is repeated only if an instance with the same schedule can start it before the period ends"
+                )
             } else if isLast {
                 (.error, "a scheduled job failed, and has no attempts left for this period")
             } else {

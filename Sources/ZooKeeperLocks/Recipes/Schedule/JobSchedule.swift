@@ -124,8 +124,13 @@ public struct JobSchedule: Sendable {
     ) -> JobSchedule {
         JobSchedule(
             nextTime: { time in makeDates(Date(milliseconds: time)).first { $0.milliseconds > time }?.milliseconds },
-            summary: "a sequence of dates")
+            summary: sequenceSummary)
     }
+
+    private static let sequenceSummary: String = "a sequence of dates"
+
+    /// Returns whether both schedules are known to have the same times. Two sequences of dates cannot be compared.
+    func isKnownToEqual(_ other: JobSchedule) -> Bool { summary == other.summary && summary != Self.sequenceSummary }
 
     /// Returns the first scheduled time after `date`, or `nil` if there is none.
     public func next(after date: Date) -> Date? { next(after: date.milliseconds).map(Date.init(milliseconds:)) }

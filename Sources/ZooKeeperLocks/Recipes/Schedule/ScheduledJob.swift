@@ -135,6 +135,8 @@ public struct ScheduledJob: Sendable {
     public let options: Options
     let lock: DistributedLock
     let ledger: JobLedger
+    /// The path of the ``JobSet`` that runs the job, if any.
+    let setPath: NodePath?
 
     /// The path of the job, which is also the path of the lock that its runner holds.
     public var path: NodePath { lock.path }
@@ -147,6 +149,12 @@ public struct ScheduledJob: Sendable {
     public init(
         _ path: NodePath, schedule: JobSchedule, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
+        try self.init(path, inSetAt: nil, schedule: schedule, client: client, options: options)
+    }
+
+    init(_ path: NodePath, inSetAt setPath: NodePath?, schedule: JobSchedule, client: ZooKeeperClient, options: Options)
+        throws(ZooKeeperError)
+    {
         let now = (options.clock?.now ?? Date()).milliseconds
         var problem = schedule.problem ?? options.problem
         // A schedule that has ended is valid, so look for a date in the past too.
@@ -160,11 +168,13 @@ public struct ScheduledJob: Sendable {
         // The lock's own limit uses real time, so the runner applies the limit for another clock.
         let configuration = QueueConfiguration(
             label: options.label, acl: options.acl,
-            maximumHold: options.clock == nil ? options.maximumHold : nil, isLongRunning: true, recipe: .job)
+            maximumHold: options.clock == nil ? options.maximumHold : nil, isLongRunning: true, recipe: .job,
+            metricsPath: setPath)
         lock = try DistributedLock(path, client: client, configuration: configuration)
         ledger = try JobLedger(path, client: client, label: options.label, acl: options.acl)
         self.schedule = schedule
         self.options = options
+        self.setPath = setPath
     }
 
     /// Takes part in the job, and runs `body` for each period and requested run that this instance gets.
@@ -190,8 +200,7 @@ public struct ScheduledJob: Sendable {
         line: Int = #line,
         _ body: (_ scheduledTime: Date, Lease) async throws -> Void
     ) async throws {
-        var runner = JobRunner(self, origin: (file, line), outlivesSchedule: schedule.isOnRequest)
-        try await runner.run(isolation: isolation, body)
+        try await run(body, origin: (file, line), outlivesSchedule: schedule.isOnRequest, isolation: isolation)
     }
 
     /// Returns the latest run on any instance, or `nil` if the job has never run.

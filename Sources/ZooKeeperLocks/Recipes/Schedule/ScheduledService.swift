@@ -28,8 +28,7 @@ public struct ScheduledService: Service {
     ///
     /// - Throws: Any error thrown by ``ScheduledJob/run(isolation:file:line:_:)``.
     public func run() async throws {
-        var runner = JobRunner(job, origin: origin, outlivesSchedule: true)
-        try await runner.run(isolation: #isolation, body)
+        try await job.run(body, origin: origin, outlivesSchedule: true, isolation: #isolation)
         await job.client.waitForOwnShutdownIfStoppedByGroup()
     }
 }

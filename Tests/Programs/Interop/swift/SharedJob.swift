@@ -37,13 +37,25 @@ struct SharedJob {
                         Int(String(decoding: change?.data ?? [], as: UTF8.self)) ?? 0, ordering: .relaxed)
                 }
             }
-            try await job.run { time, _ in
+            try await run(job) { time in
                 let minute = Int(time.timeIntervalSince1970) / 60
                 if minute % 3 == failingRemainder { throw LeftToOtherInstance() }
                 try await client.create("\(path)-runs/\(minute)-", mode: .persistentSequential)
             }
             group.cancelAll()
         }
+    }
+
+    /// The current library runs a job that has a parent as a key of the set there.
+    private func run(_ job: ScheduledJob, _ body: @escaping @Sendable (Date) async throws -> Void) async throws {
+        #if !RELEASED_LIBRARY
+        if let parent = job.path.parent, parent != .root {
+            let set = try job.client.jobSet(parent, options: job.options)
+            try set.setSchedules([String(job.path.name): job.schedule])
+            return try await set.run { _, time, _ in try await body(time) }
+        }
+        #endif
+        try await job.run { time, _ in try await body(time) }
     }
 }
 #endif

@@ -15,7 +15,7 @@ struct Participant: Sendable {
     let ledger: HolderLedger
     let isQuiet: Promise<Void>
     /// The instances of a job on one client must share one value.
-    let jobs: JobTable
+    let jobs: SharedJobs
 
     /// A body that holds `resources` until the test ends it.
     func hold(_ lease: Lease, _ resources: Set<String> = ["r"], as access: HolderLedger.Access = .exclusive)
@@ -61,6 +61,21 @@ struct Participant: Sendable {
         }
     }
 
+    /// Runs an instance of a set with one due job until that is complete and nothing is left to do.
+    func runJobSet() async throws {
+        let set = try jobs.sharedValue(of: client.jobSet("/r", options: job().options))
+        try set.setSchedules(["key": JobFixture.nightly])
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { try await set.run { _, _, lease in try await work(lease) } }
+            group.addTask {
+                _ = await ledger.firstCompletion.valueUnlessCancelled()
+                _ = await isQuiet.valueUnlessCancelled()
+            }
+            try await group.next()
+            group.cancelAll()
+        }
+    }
+
     /// Returns the job at `/r`. Its clock never advances, so exactly one period is due.
     func job() throws -> ScheduledJob {
         let options = ScheduledJob.Options(
@@ -85,9 +100,18 @@ struct Participant: Sendable {
     }
 }
 
-/// The job of each client in a ``ParticipantGroup``.
-final class JobTable: Sendable {
+/// The job and the set of each client in a ``ParticipantGroup``.
+final class SharedJobs: Sendable {
     private let jobs = Locked([ScheduledJob]())
+    private let sets = Locked([JobSet]())
+
+    func sharedValue(of set: JobSet) -> JobSet {
+        sets.withLock { sets in
+            if let first = sets.first(where: { $0.client === set.client }) { return first }
+            sets.append(set)
+            return set
+        }
+    }
 
     func sharedValue(of job: ScheduledJob) -> ScheduledJob {
         jobs.withLock { jobs in

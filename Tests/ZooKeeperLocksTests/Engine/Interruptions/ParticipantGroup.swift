@@ -8,7 +8,7 @@ final class ParticipantGroup: Sendable {
 
     let ensemble = InterceptedEnsemble()
     let ledger = HolderLedger()
-    private let jobs = JobTable()
+    private let jobs = SharedJobs()
     private let executor = CountingExecutor()
     /// Resolves when nothing is left to do, which ends the participants that run until they are stopped.
     private let isQuiet = Promise<Void>()

@@ -283,6 +283,8 @@ extension SweptCall {
     /// An instance of a job that may be paused, stopped or removed.
     private static let controlledInstance: Step = { try await $0.runJob(untilCompleted: false) }
 
+    private static let lockFirstKey: Step = { p in try await p.client.lock("/r/key").withLock { try await p.hold($0) } }
+
     /// Stores the job without running its period.
     private static let storeJob: Step = { p in
         let clock = ManualJobClock(now: january(5, 1))
@@ -305,6 +307,7 @@ extension SweptCall {
 
     private static let jobs: [SweptCall] = [
         SweptCall("job", earlierHolder: lock, call: instance),
+        SweptCall("job set", earlierHolder: lockFirstKey) { try await $0.runJobSet() },
         control("pause and resumption") { control, _ in
             try await control.pause(reason: "sweep")
             try await control.resume()

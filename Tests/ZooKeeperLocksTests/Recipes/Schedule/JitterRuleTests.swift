@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeperLocks
 
@@ -14,7 +15,10 @@ import ZooKeeperTestKit
         .every(.seconds(3600)), .every(.seconds(1200)), .cron("10 * * * *", in: .gmt), .cron("0,15 * * * *", in: .gmt),
     ]
 
-    @Test(arguments: seeds) func jobWithJitterBehavesLikeItsShiftedTwin(seed: UInt64) async throws {
+    /// The twin always runs alone, so a job in a set must also behave like one outside it.
+    @Test(arguments: seeds, JobHost.allCases) func jobWithJitterBehavesLikeItsShiftedTwin(seed: UInt64, host: JobHost)
+        async throws
+    {
         let schedule = Self.schedules[Int(seed % 4)]
         let limit = Duration.seconds(seed.isMultiple(of: 3) ? 400 : 1800)
         let jitter = JobJitter(upTo: limit, path: RandomJob.path)
@@ -23,18 +27,19 @@ import ZooKeeperTestKit
         let dueTimes = times.map { $0 + jitter.delay(ofPeriodAt: $0, in: schedule) }
         let shifted = JobSchedule(nextTime: { time in dueTimes.first { $0 > time } }, summary: "shifted")
 
-        let job = try await history(seed, on: schedule, jitter: limit, periods: times)
-        let twin = try await history(seed, on: shifted, jitter: nil, periods: dueTimes)
+        let job = try await history(seed, host, on: schedule, jitter: limit, periods: times)
+        let twin = try await history(seed, .alone, on: shifted, jitter: nil, periods: dueTimes)
         #expect(job.contains { $0.hasPrefix("attempt") })
         let differences = zip(job + ["end"], twin + ["end"]).filter { $0 != $1 }.map { "\($0), but the twin: \($1)" }
         #expect(differences.first == nil, "JITTER_SEED=\(seed)")
     }
 
     /// Returns a job's attempts, announcements and reports, in which each period is an index into `periods`.
-    private func history(_ seed: UInt64, on schedule: JobSchedule, jitter: Duration?, periods: [Int64]) async throws
+    private func history(_ seed: UInt64, _ host: JobHost, on schedule: JobSchedule, jitter: Duration?, periods: [Int64])
+        async throws
         -> [String]
     {
-        var job = try await RandomJob(seed: seed)
+        var job = try await RandomJob(seed: seed, host: host)
         var announcements: [String] = []
         let indices = Dictionary(uniqueKeysWithValues: periods.enumerated().map { ($1.timestamp, $0) })
         func name(_ timestamp: String?) -> String { timestamp.flatMap { indices[$0] }?.description ?? timestamp ?? "" }
@@ -60,9 +65,11 @@ import ZooKeeperTestKit
             + announcements + job.reports.all.map { "\($0.message) \(name($0.period)) \($0.count)" }
     }
 
-    @Test(arguments: seeds) func deploymentsNeitherRepeatNorHideAPeriod(seed: UInt64) async throws {
+    @Test(arguments: seeds, JobHost.allCases) func deploymentsNeitherRepeatNorHideAPeriod(seed: UInt64, host: JobHost)
+        async throws
+    {
         let comment: Comment = "JITTER_SEED=\(seed)"
-        var job = try await RandomJob(seed: seed)
+        var job = try await RandomJob(seed: seed, host: host)
         var announced: Set<Int64> = []
         for _ in 0..<25 {
             let schedule = Self.schedules[job.number(in: 0..<4)]
@@ -140,7 +147,10 @@ private struct RandomJob {
     /// The instances alternate between two clients, because they overlap in a rolling deployment.
     private var clients: [ZooKeeperClient]
 
-    init(seed: UInt64) async throws {
+    private let host: JobHost
+
+    init(seed: UInt64, host: JobHost) async throws {
+        self.host = host
         random = SeededGenerator(seed: seed)
         var configuration = MemoryEnsemble.testConfiguration
         configuration.logger = Logger(label: "job") { [reports] _ in Handler(reports: reports) }
@@ -160,14 +170,15 @@ private struct RandomJob {
         if number(in: 0..<3) == 0 { options.maximumLateness = .seconds(number(in: 1..<3000)) }
         clients.reverse()
         let job = try clients[0].schedule(Self.path, on: schedule, options: options)
-        let instance = Task { [clock, attempts, completed, seed = random.next()] in
-            var random = SeededGenerator(seed: seed)
-            try await job.run { period, _ in
+        let instance = Task { [clock, attempts, completed, host, seed = random.next()] in
+            let random = Locked(SeededGenerator(seed: seed))
+            try await host.run(job) { period in
+                func number(in range: Range<Int>) -> Int { random.withLock { Int.random(in: range, using: &$0) } }
                 attempts.append((period.milliseconds, clock.now.milliseconds))
-                if hasLongRuns, Int.random(in: 0..<3, using: &random) == 0 {
-                    try await clock.sleep(until: clock.now + Double(Int.random(in: 1..<6000, using: &random)))
+                if hasLongRuns, number(in: 0..<3) == 0 {
+                    try await clock.sleep(until: clock.now + Double(number(in: 1..<6000)))
                 }
-                if Int.random(in: 0..<3, using: &random) == 0 { throw JobFixture.Failure() }
+                if number(in: 0..<3) == 0 { throw JobFixture.Failure() }
                 completed.append(period.milliseconds)
             }
         }

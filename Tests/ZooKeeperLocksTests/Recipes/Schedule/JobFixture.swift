@@ -10,6 +10,18 @@ func january(_ day: Int, _ hour: Int, _ minute: Int = 0, _ second: Int = 0) -> D
     Date(timeIntervalSince1970: Double(1_798_761_600 + (((day - 1) * 24 + hour) * 60 + minute) * 60 + second))
 }
 
+/// The two ways to run an instance of a job.
+enum JobHost: CaseIterable {
+    case alone, set
+
+    func run(_ job: ScheduledJob, _ body: @escaping @Sendable (Date) async throws -> Void) async throws {
+        guard self == .set else { return try await job.run { period, _ in try await body(period) } }
+        let set = try job.client.jobSet(try #require(job.path.parent), options: job.options)
+        try set.setSchedules([String(job.path.name): job.schedule])
+        try await set.run { _, period, _ in try await body(period) }
+    }
+}
+
 /// An ensemble and a manual clock on which a test starts and stops the instances of one job.
 struct JobFixture: Sendable {
     struct Failure: Error {}

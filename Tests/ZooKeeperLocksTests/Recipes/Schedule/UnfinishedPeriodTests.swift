@@ -2,6 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 import ZooKeeperTestKit
+import _ZooKeeperMutex
 
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
@@ -113,8 +114,8 @@ import ZooKeeperTestKit
     }
 
     /// Restarts, cancellations of running bodies, failures, pauses and lost responses follow each other at random.
-    @Test(arguments: RandomSeeds.of("PERIOD", count: TestSelection.size(40, quick: 3)))
-    func everyPeriodCompletesOnceOrIsReported(seed: UInt64) async throws {
+    @Test(arguments: RandomSeeds.of("PERIOD", count: TestSelection.size(40, quick: 3)), JobHost.allCases)
+    func everyPeriodCompletesOnceOrIsReported(seed: UInt64, host: JobHost) async throws {
         var random = SeededGenerator(seed: seed)
         let (clock, completed) = (job.clock, Recorder<Date>())
         var options = ScheduledJob.Options(retryDelay: .seconds(300), clock: clock)
@@ -124,11 +125,12 @@ import ZooKeeperTestKit
         let hourly = try client.schedule(job.path, every: .seconds(3600), options: options)
         func start(isHealthy: Bool) -> Task<Void, any Error> {
             Task { [seed = random.next()] in
-                var random = SeededGenerator(seed: seed)
-                try await hourly.run { period, _ in
-                    let kind = isHealthy ? 3 : Int.random(in: 0..<4, using: &random)
+                let random = Locked(SeededGenerator(seed: seed))
+                try await host.run(hourly) { period in
+                    let kind = isHealthy ? 3 : random.withLock { Int.random(in: 0..<4, using: &$0) }
                     if kind < 2 {
-                        try await clock.sleep(until: clock.now + Double.random(in: 1..<5000, using: &random))
+                        try await clock.sleep(
+                            until: clock.now + random.withLock { Double.random(in: 1..<5000, using: &$0) })
                     }
                     if kind.isMultiple(of: 2) { throw JobFixture.Failure() }
                     completed.append(period)

@@ -54,7 +54,9 @@ final class LockQueue: Sendable {
         settings = Settings(configuration, policy, parentData: parentData)
         metrics =
             configuration.isHousekeeping
-            ? nil : LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
+            ? nil
+            : LockMetrics.of(
+                configuration.recipe, named: configuration.metricsName, at: configuration.metricsPath ?? path, client)
         // An election's observers only read, and its candidates record their need when they enter.
         if configuration.recipe != .election { client.leaseDemand.recordNeed() }
     }

@@ -44,6 +44,8 @@ struct QueueConfiguration: Sendable {
     /// Only for metrics and logs.
     var recipe = RecipeKind.lock
     var metricsName: String?
+    /// The path under which a long-running recipe reports its metrics, if that is not the queue's own.
+    var metricsPath: NodePath?
 
     /// The policy of an exclusive lock with these settings.
     var exclusivePolicy: QueuePolicy {

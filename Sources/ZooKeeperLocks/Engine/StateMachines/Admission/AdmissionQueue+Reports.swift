@@ -97,6 +97,7 @@ extension AdmissionQueue {
                 + " or their lock can be granted; pass timeouts, and set maximumWaitingCalls"
             : "lock calls are waiting for room, because the next one would take the session too close to "
                 + "maximumEphemeralBytes; if its holders are waiting for further locks, acquire those in one call; "
+                + "if they are scheduled jobs, limit them with a JobSet; "
                 + "otherwise \(ZooKeeperError.Code.ephemeralRemedy)"
         let metadata: Logger.Metadata = [
             "zookeeper.lock.calls": "\(queuedCount)", "zookeeper.ephemeral.needed": "\(neededBytes)",

@@ -60,9 +60,8 @@ package struct CronExpression: Hashable, Sendable {
                     + "but has \(fields.count); \(advice)")
         }
         // Version 0.5.0 parses the stored text, and knows only the first three letters of each name.
-        self.text = (CronField.month.names + CronField.weekday.names).reduce(text.lowercased()) {
-            $0.replacing($1, with: $1.prefix(3))
-        }
+        let names = text.contains(where: \.isLetter) ? CronField.month.names + CronField.weekday.names : []
+        self.text = names.reduce(text.lowercased()) { $0.replacing($1, with: $1.prefix(3)) }
         let dayField = fields[2]
         let monthField = fields[3]
         let weekdayField = fields[4]

@@ -7,17 +7,27 @@ import FoundationEssentials
 import Foundation
 #endif
 
+#if canImport(Glibc)
+import Glibc
+#elseif canImport(Musl)
+import Musl
+#endif
+
 /// A time zone in the installed `tzdata`, whose rules cron follows too. Foundation's are compiled into the toolchain.
 package final class InstalledZone: Sendable {
     /// A long-running process must notice an update, or it would disagree with the processes that start later.
     private static let rereadInterval: Duration = .seconds(60)
+
+    /// The zones by their paths. Thousands of schedules can have the same one.
+    private static let known: Locked<[String: InstalledZone]> = Locked([:])
+    private static let maximumKnownCount: Int = 1024
 
     private let path: String
     private let latest: Locked<(file: ZoneFile, readAt: Uptime)>
 
     /// The directory of the zones' files.
     package static var directory: String {
-        ProcessInfo.processInfo.environment["TZDIR"].flatMap { $0.isEmpty ? nil : $0 } ?? "/usr/share/zoneinfo"
+        getenv("TZDIR").flatMap { $0.pointee == 0 ? nil : String(cString: $0) } ?? "/usr/share/zoneinfo"
     }
 
     /// Returns the clock of a zone, or `nil` if there is no valid file for the name.
@@ -25,7 +35,7 @@ package final class InstalledZone: Sendable {
     /// UTC ignores its file, which an image replaces if it copies another zone to the link `/etc/localtime`.
     package static func clock(named name: String) -> LocalClock? {
         guard !isUTC(name) else { return LocalClock { _ in 0 } }
-        guard let zone = InstalledZone(named: name) else { return nil }
+        guard let zone = zone(named: name) else { return nil }
         return LocalClock { zone.file.offset(at: $0 / Milliseconds.second) }
     }
 
@@ -35,10 +45,21 @@ package final class InstalledZone: Sendable {
         return ["UTC", "UCT", "Universal", "Zulu", "GMT", "GMT0", "GMT+0", "GMT-0", "Greenwich"].contains(alias)
     }
 
-    private init?(named name: String) {
+    private static func zone(named name: String) -> InstalledZone? {
         guard !name.hasPrefix("/"), !name.contains("..") else { return nil }
-        path = "\(Self.directory)/\(name)"
+        let path = "\(directory)/\(name)"
+        if let zone = known.withLock({ $0[path] }) { return zone }
+        guard let zone = InstalledZone(at: path) else { return nil }
+        known.withLock { known in
+            if known.count == maximumKnownCount { known = [:] }
+            known[path] = zone
+        }
+        return zone
+    }
+
+    private init?(at path: String) {
         guard let file = Self.read(path) else { return nil }
+        self.path = path
         latest = Locked((file, .now))
     }
 

@@ -19,10 +19,13 @@ struct JobControlRecord: JobData {
         var reason: String?
     }
 
+    /// Whether the key of a job that a ``JobSet`` has run is still in use; see ``JobRemoval``.
+    enum Membership: String, Sendable, Codable { case present, absent }
+
     static let nodeName: String = ChildName.jobControl
     private static let maximumEarlierPauses: Int = 9
 
-    private var format = Self.currentFormat
+    private(set) var format: Int = Self.currentFormat
     var timetable: JobTimetable?
     private(set) var pause: Pause?
     /// Version 0.4.0 drops this field whenever it writes the znode.
@@ -35,6 +38,8 @@ struct JobControlRecord: JobData {
     private(set) var takenRequests: Int64 = 0
     /// The latest request that will not run, for the callers that wait for it.
     private(set) var rejection: Rejection?
+    /// Versions up to 2.0.0 drop this field whenever they write the znode, which protects the job from the sweep.
+    var membership: Membership?
 
     var numbers: [Int64?] {
         [timetable?.next, timetable?.delay, timetable?.since, request?.number, request?.scheduled, takenRequests]

@@ -10,6 +10,8 @@ import Foundation
 protocol JobData: Hashable, Sendable, Codable {
     static var nodeName: String { get }
 
+    var format: Int { get }
+
     /// The times, durations and counts in the value. Decoding rejects any that could overflow in a calculation.
     var numbers: [Int64?] { get }
 }
@@ -26,12 +28,12 @@ extension JobData {
     /// - Throws: `invalidArgument` for any other data, which must not be overwritten.
     init?(_ data: [UInt8], at node: NodePath) throws(ZooKeeperError) {
         guard !data.isEmpty else { return nil }
-        let format = try? JSONDecoder().decode(Header.self, from: Data(data)).format
         // A larger time, duration or count could overflow in a calculation.
         let numberLimit: UInt64 = 1 << 53
-        guard format == Self.currentFormat, let value = try? JSONDecoder().decode(Self.self, from: Data(data)),
-            value.numbers.compactMap({ $0 }).allSatisfy({ $0.magnitude < numberLimit })
+        guard let value = try? JSONDecoder().decode(Self.self, from: Data(data)), value.format == Self.currentFormat,
+            value.numbers.allSatisfy({ ($0?.magnitude ?? 0) < numberLimit })
         else {
+            let format = try? JSONDecoder().decode(Header.self, from: Data(data)).format
             throw ZooKeeperError(
                 .invalidArgument, operation: "schedule", path: node,
                 detail: (format ?? 0) > Self.currentFormat
@@ -51,18 +53,20 @@ extension JobData {
 
 /// A value that was read from one of a job's znodes.
 struct Stored<Value: JobData>: Sendable {
-    /// `nil` if the znode is empty or does not exist.
-    var value: Value?
+    /// `nil` if the znode is empty or does not exist. It is boxed, because async frames contain many copies.
+    @Boxed var value: Value? = nil
     /// `nil` if the znode does not exist.
     var version: Int32?
     /// The ID of the transaction that created the znode, or `nil` if it did not exist when it was read.
     var creationZxid: Int64?
+    /// When the znode was last written before it was read, on the servers' clock.
+    var modificationTime: Int64?
 }
 
 extension Stored {
     init(_ contents: (data: [UInt8], stat: Stat)?, at node: NodePath) throws(ZooKeeperError) {
         self.init(
             value: try Value(contents?.data ?? [], at: node), version: contents?.stat.version,
-            creationZxid: contents?.stat.czxid)
+            creationZxid: contents?.stat.czxid, modificationTime: contents?.stat.mtime)
     }
 }

@@ -5,7 +5,7 @@ struct JobHistory: JobData {
     static let nodeName: String = ChildName.jobHistory
     static let capacity = 10
 
-    private var format = Self.currentFormat
+    private(set) var format: Int = Self.currentFormat
     /// Oldest first.
     private var attempts: [JobRecord] = []
     /// The attempt that the job's record contained when the history was written.

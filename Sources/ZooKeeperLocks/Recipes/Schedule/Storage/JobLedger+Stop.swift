@@ -3,10 +3,10 @@ import ZooKeeper
 extension JobLedger {
     /// Waits until an operator stops the attempt, and returns a description of who did so and why.
     ///
-    /// - Returns: `nil` if the calling task is cancelled or the client is closed.
-    package func waitForStop(of attempt: Attempt) async -> String? {
+    /// - Returns: `nil` if the calling task is cancelled, the client is closed, or `isRunning` returns `false`.
+    package func waitForStop(of attempt: Attempt, while isRunning: () -> Bool = { true }) async -> String? {
         let node = store.node(of: JobHistory.self)
-        while !Task.isCancelled, store.client.state != .closed {
+        while !Task.isCancelled, isRunning(), store.client.state != .closed {
             do throws(ZooKeeperError) {
                 let (data, _, watch) = try await store.client.getAndWatch(node)
                 if let stop = try JobHistory(data, at: node)?.stop(of: attempt.record) { return stop.summary }

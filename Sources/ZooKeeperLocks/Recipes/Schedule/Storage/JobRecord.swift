@@ -21,7 +21,7 @@ struct JobRecord: JobData {
     /// keeps this count, and concludes from it that no attempts are left.
     private static let stoppedCount = 1_000_000_000
 
-    private var format = Self.currentFormat
+    private(set) var format: Int = Self.currentFormat
     var scheduled: Int64
     var attempt: Int
     var outcome = Outcome.running

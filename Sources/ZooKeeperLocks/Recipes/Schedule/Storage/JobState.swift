@@ -7,6 +7,12 @@ struct JobState: Sendable {
     /// The recent attempts, oldest first.
     var attempts: [JobRecord] { history.value?.attempts(with: record.value) ?? record.value.map { [$0] } ?? [] }
 
+    mutating func publish(_ timetable: JobTimetable) {
+        var value = control.value ?? JobControlRecord()
+        value.timetable = timetable
+        control.value = value
+    }
+
     /// Adds an attempt that is starting, and returns it.
     ///
     /// A requested attempt goes only into the history. The job's record therefore never moves back, and a failed

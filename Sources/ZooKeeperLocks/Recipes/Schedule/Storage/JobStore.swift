@@ -60,6 +60,22 @@ struct JobStore: Sendable {
         new.version = old.version.map { $0 &+ 1 }
     }
 
+    /// Returns the transaction that deletes the job's znodes unless they have changed, or `nil` if a run is in progress or
+    /// about to start.
+    func deletion(of state: JobState) async throws(ZooKeeperError) -> Transaction? {
+        var transaction = Transaction()
+        func delete<Value>(_ stored: Stored<Value>) {
+            if let version = stored.version { transaction.delete(node(of: Value.self), version: version) }
+        }
+        delete(state.control)
+        delete(state.history)
+        delete(state.record)
+        guard !transaction.isEmpty else { return transaction }
+        // An attempt that starts after this check changes the versions.
+        let isInUse = !QueueNames(try await client.childrenIfExists(path) ?? []).contenders.isEmpty
+        return isInUse ? nil : transaction
+    }
+
     /// Commits a transaction, and returns `false` if another client has changed or deleted one of its znodes.
     func commitUnlessChanged(_ transaction: Transaction) async throws(ZooKeeperError) -> Bool {
         do throws(ZooKeeperError) {

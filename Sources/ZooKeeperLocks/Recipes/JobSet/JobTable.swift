@@ -1,0 +1,39 @@
+import ZooKeeper
+import _ZooKeeperMutex
+
+/// The current jobs of a ``JobSet``, which its copies and running instances share.
+final class JobTable: Sendable {
+    /// One key with one schedule. A change of the schedule replaces the object.
+    final class Entry: Sendable {
+        let key: String
+        let job: ScheduledJob
+        /// When the schedule was set, on the job's clock.
+        let since: Int64
+
+        init(key: String, job: ScheduledJob, since: Int64) {
+            self.key = key
+            self.job = job
+            self.since = since
+        }
+    }
+
+    /// The entries by their jobs' paths, which distinguish even keys that Swift regards as equal.
+    typealias Entries = [NodePath: Entry]
+
+    private struct State {
+        var entries: Entries?
+        var replacement: Promise<Void> = Promise()
+    }
+
+    private let state: Locked<State> = Locked(State())
+
+    /// `nil` until the application has set its schedules.
+    var entries: Entries? { state.withLock(\.entries) }
+
+    /// The entries, and a promise that is resolved when they are replaced.
+    var current: (entries: Entries?, replacement: Promise<Void>) { state.withLock { ($0.entries, $0.replacement) } }
+
+    func replace(with entries: Entries) {
+        state.withLock { exchange(&$0, with: State(entries: entries)) }.replacement.resolve(())
+    }
+}

@@ -1,0 +1,239 @@
+import Foundation
+import Logging
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperTestKit
+import _ZooKeeperMutex
+
+@testable import ZooKeeperLocks
+
+#if ServiceLifecycleSupport
+import ServiceLifecycle
+#endif
+
+@Suite(.lightweight) struct JobSetTests {
+    private typealias Run = JobSetFleet.Run
+
+    private let fleet = JobSetFleet()
+    private let hourly = JobSetFleet.hourly
+
+    @Test func eachKeyIsAnOrdinaryJobThatOperatorsCanControl() async throws {
+        let instance = try await fleet.start(["a/é": hourly, "b": hourly, "c": .onRequest])
+        try await fleet.clock.advance(to: january(5, 1))
+        try await fleet.ensemble.with { client in
+            try await client.jobControl("/reports/b").pause(reason: "")
+            let run = try await client.jobControl("/reports/c").run(startTimeout: .seconds(600))
+            #expect(run?.outcome == .succeeded)
+        }
+        try await fleet.clock.advance(to: january(5, 2))
+        try await instance.stop()
+        let first = ["a/é", "b", "c"].map { Run($0, january(5, 1)) }
+        #expect(Set(fleet.starts.all) == Set(first + [Run("a/é", january(5, 2))]))
+        #expect(try await fleet.status(of: "a/é")?.runs.count == 2)
+    }
+
+    // MARK: The limit
+
+    @Test func waitingJobsHoldNoLockAndStartInTheOrderOfTheirDueTimes() async throws {
+        let schedules = Dictionary(uniqueKeysWithValues: (31...50).map { ("\($0)", JobSetFleet.hourly(at: $0)) })
+        let instance = try await fleet.start(schedules, limit: 1) { [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 1))
+        }
+        try await fleet.clock.advance(to: january(5, 0, 59))
+        #expect(try await instance.set.client.locks(under: "/reports").map(\.path.string) == ["/reports/31"])
+        try await fleet.clock.advance(to: january(5, 1))
+        try await instance.stop()
+        #expect(fleet.completions.all.map(\.key) == (31...50).map(String.init))
+    }
+
+    @Test func instancesDoNotSpendTheirRoomOnEachOthersRuns() async throws {
+        let schedules = Dictionary(uniqueKeysWithValues: (0..<7).map { ("\($0)", hourly) })
+        let work: @Sendable (Run) async throws -> Void = { [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 1, 10))
+        }
+        let instances = [
+            try await fleet.start(schedules, limit: 3, .init(), work),
+            try await fleet.start(schedules, limit: 3, .init(), work),
+        ]
+        try await fleet.clock.advance(to: january(5, 1, 5), instances: 2)
+        #expect(fleet.starts.all.count == 6)
+        try await fleet.clock.advance(to: january(5, 1, 30), instances: 2)
+        for instance in instances { try await instance.stop() }
+        #expect(fleet.starts.all.map(\.key).sorted() == schedules.keys.sorted())
+        #expect(await fleet.problems == [])
+    }
+
+    @Test func periodThatEndsWithoutRoomIsReportedWhileTheSetIsStillFull() async throws {
+        let instance = try await fleet.start(
+            ["long": .daily(hour: 0, minute: 45, in: .gmt), "short": hourly], limit: 1
+        ) {
+            [clock = fleet.clock] _ in try await clock.sleep(until: january(5, 3, 30))
+        }
+        try await fleet.clock.advance(to: january(5, 3, 15))
+        #expect(await fleet.lines(containing: "missed a period").count == 2)
+        #expect(await fleet.problems.count == 2)
+        try await fleet.clock.advance(to: january(5, 3, 45))
+        try await instance.stop()
+        #expect(fleet.completions.all == [Run("long", january(5, 0, 45)), Run("short", january(5, 3))])
+    }
+
+    @Test func runOfAnInstanceWhoseSessionHasEndedIsRepeated() async throws {
+        let first = try await fleet.start(["a": hourly]) { [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(6, 0))
+        }
+        try await fleet.clock.advance(to: january(5, 1, 5))
+        let second = try await fleet.start(["a": hourly])
+        try await fleet.clock.advance(to: january(5, 1, 10), instances: 2)
+        try first.set.setSchedules([:])
+        try second.set.setSchedules(["a": JobSetFleet.hourly(at: 40)])
+        try await fleet.clock.advance(to: january(5, 1, 15), instances: 2)
+        try await fleet.ensemble.expireSession(of: first.set.client)
+        try await waitUntil { fleet.completions.all == [Run("a", january(5, 1))] }
+        for instance in [first, second] { try await instance.stop() }
+    }
+
+    // MARK: Changes
+
+    @Test(arguments: [
+        ("", JobSchedule.onRequest, "a key must have"), ("acme", .cron("61 * * * *", in: .gmt), "minute"),
+    ])
+    func invalidEntryIsNamedAndChangesNothing(key: String, schedule: JobSchedule, cause: String) async throws {
+        let instance = try await fleet.start(["a": hourly])
+        let error = #expect(throws: ZooKeeperError.self) {
+            try instance.set.setSchedules(["b": hourly, key: schedule])
+        }
+        #expect(error?.description.contains("the key '\(key)'") == true)
+        #expect(error?.description.contains(cause) == true)
+        try await fleet.clock.advance(to: january(5, 1))
+        try await instance.stop()
+        #expect(fleet.starts.all == [Run("a", january(5, 1))])
+    }
+
+    @Test func changeLetsRunningAndDuePeriodsFinishButRemovalDropsAWaitingOne() async throws {
+        let schedules = ["running": 40, "changed": 41, "removed": 42].mapValues(JobSetFleet.hourly(at:))
+        let instance = try await fleet.start(schedules, limit: 1) { [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 1))
+        }
+        try await fleet.clock.advance(to: january(5, 0, 50))
+        try instance.set.setSchedules(["changed": JobSetFleet.hourly(at: 10)])
+        try await fleet.clock.advance(to: january(5, 2))
+        try await instance.stop()
+        #expect(
+            fleet.completions.all == [
+                Run("running", january(5, 0, 40)), Run("changed", january(5, 0, 41)), Run("changed", january(5, 1, 10)),
+            ])
+        #expect(await fleet.problems == [])
+    }
+
+    @Test func keyThatIsAddedAgainDoesNotRepeatItsPeriod() async throws {
+        let instance = try await fleet.start(["a": hourly], .init(makesUpMissedPeriod: true))
+        for schedules in [[:], ["a": hourly], ["a": .cron("0 * * * *", in: .gmt)]] {
+            try await fleet.clock.advance(to: fleet.clock.now + 60)
+            try instance.set.setSchedules(schedules)
+        }
+        try await fleet.clock.advance(to: january(5, 0, 59))
+        try await instance.stop()
+        #expect(fleet.starts.all == [Run("a", january(5, 0))])
+    }
+
+    /// Both instances get the same changes, one after the other, while runs take random times and wait for room.
+    @Test(arguments: RandomSeeds.of("SET", count: TestSelection.size(8, quick: 1)))
+    func everyPeriodOfAChangingSetRunsOnceAndQuietly(seed: UInt64) async throws {
+        var random = SeededGenerator(seed: seed)
+        var minutes: [String: Int] = [:]
+        var expected: Set<Run> = []
+        var instances: [JobSetFleet.Instance] = []
+        for _ in 0..<2 {
+            let durations = Locked(SeededGenerator(seed: random.next()))
+            let running = Locked(0)
+            let instance = try await fleet.start([:], limit: 2) { [clock = fleet.clock] _ in
+                running.withLock { $0 += 1 }
+                defer { running.withLock { $0 -= 1 } }
+                #expect(running.withLock { $0 } <= 2)
+                try await clock.sleep(until: clock.now + durations.withLock { Double.random(in: 0..<90, using: &$0) })
+            }
+            instances.append(instance)
+        }
+        // Each change comes half a minute after a possible due time.
+        fleet.clock.now += 30
+        for _ in 0..<40 {
+            for _ in 0..<3 {
+                minutes["\(Int.random(in: 0..<12, using: &random))"] = 15 * Int.random(in: 0..<4, using: &random)
+            }
+            for instance in instances.shuffled(using: &random) {
+                try instance.set.setSchedules(minutes.mapValues(JobSetFleet.hourly(at:)))
+                try await fleet.clock.advance(to: fleet.clock.now, instances: 2)
+            }
+            let end = fleet.clock.now + 60 * Double(Int.random(in: 1..<40, using: &random))
+            for (key, minute) in minutes {
+                guard let time = JobSetFleet.hourly(at: minute).next(after: fleet.clock.now), time < end else {
+                    continue
+                }
+                expected.insert(Run(key, time))
+            }
+            try await fleet.clock.advance(to: end, instances: 2)
+        }
+        for instance in instances { try instance.set.setSchedules(minutes.mapValues { _ in .onRequest }) }
+        try await fleet.clock.advance(to: fleet.clock.now + 1800, instances: 2)
+        for instance in instances { try await instance.stop() }
+        #expect(Set(fleet.completions.all).symmetricDifference(expected) == [], "SET_SEED=\(seed)")
+        #expect(fleet.starts.all.count == expected.count, "SET_SEED=\(seed)")
+        #expect(await fleet.problems == [], "SET_SEED=\(seed)")
+    }
+
+    // MARK: Errors and shutdown
+
+    @Test func jobWithAnUnknownRecordIsLoggedWhileTheOthersRun() async throws {
+        _ = try await fleet.ensemble.with {
+            try await $0.createIfMissing("/reports/bad/schedule", data: Array("?".utf8))
+        }
+        let instance = try await fleet.start(["bad": hourly, "good": hourly])
+        try await fleet.clock.advance(to: january(5, 0, 31))
+        #expect(await fleet.problems.first?.contains("unrecognized data") == true)
+        try await instance.set.client.delete("/reports/bad/schedule")
+        try await fleet.clock.advance(to: january(5, 1))
+        try await instance.stop()
+        #expect(fleet.completions.all.map(\.key).sorted() == ["bad", "good"])
+    }
+
+    @Test func emptySetReturnsAtAShutdownAndThrowsIfItsClientIsClosed() async throws {
+        let (stopped, closed) = (try await fleet.start(nil), try await fleet.start([:]))
+        try await fleet.clock.advance(to: fleet.clock.now, instances: 2)
+        await stopped.set.client.shutDown()
+        try await stopped.task.value
+        await closed.set.client.close()
+        let error = await #expect(throws: LockError.self) { try await closed.task.value }
+        #expect(error?.category == .shuttingDown)
+    }
+
+    @Test func secondSetAtThePathIsRejected() async throws {
+        let instance = try await fleet.start([:])
+        try await fleet.clock.advance(to: fleet.clock.now)
+        let error = await #expect(throws: LockError.self) {
+            try await instance.set.client.jobSet("/reports").run { _, _, _ in }
+        }
+        #expect(error?.description.contains("the same JobSet value") == true)
+        try await instance.stop()
+    }
+
+    #if ServiceLifecycleSupport
+    @Test func gracefulShutdownFinishesTheRunningBodyAndStartsNoOther() async throws {
+        let client = try await fleet.ensemble.connect()
+        let options = ScheduledJob.Options(makesUpMissedPeriod: true, clock: fleet.clock)
+        let set = try client.jobSet("/reports", maximumConcurrentRuns: 1, options: options)
+        try set.setSchedules(["a": hourly, "b": hourly])
+        let service = set.service { key, time, _ in
+            fleet.starts.append(Run(key, time))
+            try await gracefulShutdown()
+        }
+        let group = ServiceGroup(services: [client, service], logger: Logger(label: "test"))
+        async let running: Void = group.run()
+        try await waitUntil { !fleet.starts.all.isEmpty }
+        await group.triggerGracefulShutdown()
+        try await running
+        try #require(fleet.starts.all.count == 1)
+        #expect(try await fleet.status(of: fleet.starts.all[0].key)?.runs.first?.outcome == .succeeded)
+    }
+    #endif
+}
