@@ -18,6 +18,7 @@ enum StoredFormat: String, CaseIterable {
     case startRecordsAndSweeps = "a0ee928d"
     case startRecordsOfTheirOwnKind = "52552aa1"
     case shardAssignments = "882bc21d"
+    case jobSets = "9c5b34fa"
 
     /// Checks everything that the commit's scenario has stored.
     func check(_ stored: RestoredFixture) async throws {
@@ -85,6 +86,7 @@ enum StoredFormat: String, CaseIterable {
         case .startRecordsAndSweeps:
             try await stored.checkStartRecord()
             try await stored.checkResultStore()
+        case .jobSets: try await stored.checkJobSet()
         case .shardAssignments: try await stored.checkShards()
         case .startRecordsOfTheirOwnKind: try await stored.checkStartRecord()
         }

@@ -72,6 +72,20 @@ extension RestoredFixture {
         #expect(log.all.contains { $0.contains("it is paused") && $0.contains("T01:00:00Z") })
     }
 
+    func checkJobSet() async throws {
+        try znode("/reports")
+        try znode("/reports/%sweep")
+        for (key, membership) in ["kept": "present", "removed": "absent"] {
+            let control = "/reports/\(key)/schedule-control"
+            #expect(try await status("/reports/\(key)").runs.map(\.scheduledTime) == [time(1)])
+            #expect(try znode(control).written(Written.Control.self).membership == membership)
+
+            // An instance continues after the completed period, and protects the job from the sweep.
+            #expect(try await runInstance("/reports/\(key)", during: time(1, 30)...time(2, 30)) == [time(2)])
+            #expect(String(decoding: try await client.get(control).data, as: UTF8.self).contains("present"))
+        }
+    }
+
     func checkJitter() async throws {
         let path = "/jobs/jitter"
         #expect(try await status(path).nextScheduledTime == time(2))

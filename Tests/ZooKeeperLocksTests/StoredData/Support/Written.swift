@@ -65,6 +65,7 @@ enum Written {
         var timetable: Timetable
         var pause: Intervention?
         var request: Request?
+        var membership: String?
     }
 
     struct Timetable: Decodable {
