@@ -39,9 +39,7 @@ extension JobRunner {
                 { try await attemptIfDue(holding: $0, body) }, .unlimited, isolation: isolation, acquire: acquire)
             return true
         }
-        let end: Void? = try await lock.client.runIfAvailable(
-            { try await attemptIfDue(holding: $0, body) }, .zero, isolation: isolation
-        ) { plan async throws(LockError) in
+        func tryToAcquire(_ plan: CallPlan) async throws(LockError) -> LockQueue.BodyLease {
             do throws(LockError) {
                 return try await acquire(plan)
             } catch {
@@ -50,6 +48,8 @@ extension JobRunner {
                 throw .timedOut(lock.path, ahead: nil, holder: nil)
             }
         }
+        let end: Void? = try await lock.client.runIfAvailable(
+            { try await attemptIfDue(holding: $0, body) }, .zero, isolation: isolation, acquire: tryToAcquire)
         return end != nil
     }
 

@@ -1,3 +1,4 @@
+import Foundation
 import TestSupport
 import Testing
 
@@ -18,8 +19,10 @@ import Testing
         try await sweep(SweptCall.changesOfStripes, contention: [true])
     }
 
+    /// `SWEPT_CALLS` selects the calls whose names begin with its value.
     @Test(.costly) func everyInterruptionViolatesNoInvariant() async throws {
-        try await sweep(SweptCall.all)
+        let prefix = ProcessInfo.processInfo.environment["SWEPT_CALLS"] ?? ""
+        try await sweep(SweptCall.all.filter { $0.name.hasPrefix(prefix) })
     }
 
     private func sweep(_ calls: [SweptCall], contention: [Bool] = [true, false], oneIn step: Int = 1) async throws {
