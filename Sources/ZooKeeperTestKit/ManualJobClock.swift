@@ -11,7 +11,7 @@ public import Foundation
 /// A clock for a `ScheduledJob` or a `JobSet` that moves only when a test moves it.
 ///
 /// Pass it as `ScheduledJob.Options.clock` to every instance of the job. An instance is *idle* while it sleeps on this
-/// clock, which it does until its next period or retry. A set is idle while each of its running bodies sleeps on it too.
+/// clock, which it does until its next period or retry. For a set, each running body must sleep on this clock too.
 ///
 /// This type needs no server and no package trait.
 public final class ManualJobClock: JobClock {

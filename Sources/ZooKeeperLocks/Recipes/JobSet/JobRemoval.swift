@@ -4,7 +4,7 @@ import ZooKeeper
 ///
 /// The sweep marks a job as absent if its own instance lacks the key. An instance that has the key watches the control znode,
 /// and takes the mark back. One of version 2.0.0 drops the mark when it publishes its next period, so the job is kept beyond
-/// that time too. For the same reason, a key that is added again cannot repeat a period that it has completed.
+/// that time too. That also keeps a key that is added again from repeating the current period, unless that is its last one.
 enum JobRemoval {
     enum Verdict: Equatable { case keep, mark, delete }
 

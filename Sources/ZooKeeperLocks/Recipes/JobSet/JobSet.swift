@@ -20,7 +20,7 @@ public import Foundation
 /// Copies of a set share its schedules. The schedules themselves are not stored, so every instance must set them.
 ///
 /// An instance only tries a job's lock, and tries again when its queue is empty. Other code must therefore not keep that
-/// lock busy.
+/// lock busy. It can also report a period as missed if another instance starts that period at its very end.
 ///
 /// An instance watches each job's `schedule-control` znode, until the session's watches total 750,000 bytes of paths. It
 /// polls the remaining jobs every 10 s, or every 10 ms times the number of jobs if that is longer. Their periods start on
@@ -62,11 +62,11 @@ public struct JobSet: Sendable {
 
     /// Replaces all keys and their schedules. You can call this from any task, before or during ``run(file:line:_:)``.
     ///
-    /// - A key with the same schedule as before is not affected. A schedule from ``JobSchedule/dates(_:)`` cannot be
-    ///   compared, so it always counts as changed.
+    /// - A key with the same schedule as before is not affected.
     /// - A new or changed schedule applies to the periods that become due after this call. If a period of the previous
-    ///   schedule is already due, it gets its attempt first.
+    ///   schedule is already due or waiting for its jitter, it gets its attempt first.
     /// - A removed key gets no further run, but one that is starting or in progress finishes.
+    /// - A key that returns before its znodes are deleted continues like a job after a restart, and otherwise as a new job.
     ///
     /// The call does not contact the servers.
     ///
@@ -80,21 +80,25 @@ public struct JobSet: Sendable {
         let now = (options.clock?.now ?? Date()).milliseconds
         let previous = table.entries ?? [:]
         var entries: JobTable.Entries = Dictionary(minimumCapacity: schedules.count)
+        var reloaded: [(ReloadableSchedule, JobSchedule)] = []
         for (key, schedule) in schedules {
             do throws(ZooKeeperError) {
                 let jobPath = try path.appending(key: key)
-                if let entry = previous[jobPath], entry.job.schedule.isKnownToEqual(schedule) {
+                if let entry = previous[jobPath], entry.schedule.continues(as: schedule, at: now) {
                     entries[jobPath] = entry
+                    reloaded.append((entry.schedule, schedule))
                     continue
                 }
-                let job = try ScheduledJob(jobPath, inSetAt: path, schedule: schedule, client: client, options: options)
-                entries[jobPath] = JobTable.Entry(key: key, job: job, since: now)
+                let own = ReloadableSchedule(schedule)
+                let job = try ScheduledJob(
+                    jobPath, inSetAt: path, schedule: own.schedule, client: client, options: options)
+                entries[jobPath] = JobTable.Entry(key: key, schedule: own, job: job, since: now)
             } catch {
                 let name = key.prefix(scalars: 256).sanitized
                 throw self.error("no schedule was changed, because of the key '\(name)': \(error.detail)", error.code)
             }
         }
-        table.replace(with: entries)
+        table.replace(with: entries, reloaded: reloaded)
     }
 
     /// Takes part in the set's jobs, and runs `body` for each period and requested run that this instance gets.

@@ -20,7 +20,7 @@ struct JobSetInstance {
         /// The earliest time at which that entry's schedule may need an attempt.
         var pendingTime: Int64 = .max
 
-        /// A schedule is replaced only after the period that was already due has had its attempt.
+        /// A schedule is replaced only after a period whose scheduled time had already come has had its attempt.
         var needsNewRunner: Bool { entry !== wanted && pendingTime > (wanted?.since ?? .min) }
     }
 
@@ -55,6 +55,8 @@ struct JobSetInstance {
         try await RunningJobs.of(set.client).run(set.table, at: set.path, origin: origin, isolation: nil) {
             var instance = JobSetInstance(set, origin: origin, body)
             defer { for name in JobSetGauges.Name.allCases { instance.gauges.set(name, to: 0) } }
+            // A runner in the inbox has a watch whose handler retains the inbox.
+            defer { _ = instance.inbox.take() }
             try await withThrowingDiscardingTaskGroup { observers in
                 defer { observers.cancelAll() }
                 instance.inbox.observe(set, in: &observers)
@@ -152,7 +154,7 @@ struct JobSetInstance {
         member.runner = runner
         switch outcome {
         case .checked(let need):
-            member.pendingTime = need.due ?? need.nextCheck
+            member.pendingTime = min(need.due ?? need.nextCheck, need.period ?? .max)
             queue.finish(path, with: need)
             runner.onChange { [inbox] in inbox.post(.changed(path)) }
             recordState(of: runner)

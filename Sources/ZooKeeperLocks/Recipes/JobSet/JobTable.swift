@@ -3,15 +3,17 @@ import _ZooKeeperMutex
 
 /// The current jobs of a ``JobSet``, which its copies and running instances share.
 final class JobTable: Sendable {
-    /// One key with one schedule. A change of the schedule replaces the object.
+    /// One key with one schedule. A real change of the schedule replaces the object.
     final class Entry: Sendable {
         let key: String
+        let schedule: ReloadableSchedule
         let job: ScheduledJob
         /// When the schedule was set, on the job's clock.
         let since: Int64
 
-        init(key: String, job: ScheduledJob, since: Int64) {
+        init(key: String, schedule: ReloadableSchedule, job: ScheduledJob, since: Int64) {
             self.key = key
+            self.schedule = schedule
             self.job = job
             self.since = since
         }
@@ -33,7 +35,12 @@ final class JobTable: Sendable {
     /// The entries, and a promise that is resolved when they are replaced.
     var current: (entries: Entries?, replacement: Promise<Void>) { state.withLock { ($0.entries, $0.replacement) } }
 
-    func replace(with entries: Entries) {
-        state.withLock { exchange(&$0, with: State(entries: entries)) }.replacement.resolve(())
+    /// - Parameter reloaded: The new values of the schedules whose entries stay.
+    func replace(with entries: Entries, reloaded: [(ReloadableSchedule, JobSchedule)]) {
+        let previous = state.withLock { state in
+            for (schedule, value) in reloaded { schedule.replace(with: value) }
+            return exchange(&state, with: State(entries: entries))
+        }
+        previous.replacement.resolve(())
     }
 }

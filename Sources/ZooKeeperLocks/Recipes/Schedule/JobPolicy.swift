@@ -56,7 +56,7 @@ struct JobPolicy: Sendable {
         self.timeline = timeline
         self.options = options
         activity = JobActivity(startingAt: now)
-        skipped = SkippedPeriods(timeline)
+        skipped = SkippedPeriods(timeline, startingAt: now)
     }
 
     func position(at now: Int64, record: JobRecord?) -> JobTimeline.Position {

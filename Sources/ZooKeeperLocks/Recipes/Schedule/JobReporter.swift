@@ -58,9 +58,8 @@ struct JobReporter: Sendable {
             log(.warning, "a scheduled job was removed, but this instance will create it again in its next period")
         case .recordIsAhead(let warning): log(.warning, "\(warning)")
         case .scheduleChanged(let previous):
-            // The schedules of a set change routinely, and on one instance after the other.
             log(
-                job.setPath == nil ? .notice : .debug,
+                level(ofChange: .notice),
                 "a job's schedule changes from '\(previous)' to '\(job.schedule.summary)'")
         case .dropped(let period):
             log(
@@ -71,13 +70,16 @@ struct JobReporter: Sendable {
                 """, ["zookeeper.job.period": "\(period.timestamp)"])
         case .schedulesDiffer(let other):
             log(
-                job.setPath == nil ? .warning : .debug,
+                level(ofChange: .warning),
                 """
                 the instances of a job have different schedules, so it runs at the times of both: this instance uses \
                 '\(job.schedule.summary)' and another uses '\(other)'; deploy one schedule to all instances
                 """)
         }
     }
+
+    /// The schedules of a set change routinely, and on one instance after the other.
+    private func level(ofChange level: Logger.Level) -> Logger.Level { job.setPath == nil ? level : .debug }
 
     private func reportSkip(from start: Int64, count: Int, _ reason: JobNotice.SkipReason) {
         metrics.countSkipped(count, reason)

@@ -20,6 +20,8 @@ public struct JobSchedule: Sendable {
     /// Why the schedule's arguments are invalid, or `nil` if they are valid.
     var problem: String?
     var isOnRequest = false
+    /// Whether two schedules with this summary always have the same times.
+    var isSummaryComplete: Bool = true
 
     /// Has no scheduled times, so that the job runs only when ``JobControl`` or `zklock job run` requests it.
     ///
@@ -59,7 +61,9 @@ public struct JobSchedule: Sendable {
         }
         var calendar = Calendar(identifier: .gregorian)
         calendar.timeZone = timeZone
-        return matching(DateComponents(hour: hour, minute: minute, second: 0), in: calendar)
+        var schedule = matching(DateComponents(hour: hour, minute: minute, second: 0), in: calendar)
+        schedule.isSummaryComplete = true
+        return schedule
     }
 
     /// Starts a period at each time that matches a cron expression, such as `30 6 * * mon-fri` or `@daily`.
@@ -111,7 +115,7 @@ public struct JobSchedule: Sendable {
         return JobSchedule(
             nextTime: { [times = rule.times, fraction = rule.fraction] time in
                 times?.next(after: time - fraction, on: clock).map { $0 + fraction }
-            }, summary: rule.summary)
+            }, summary: rule.summary, isSummaryComplete: false)
     }
 
     /// Starts a period at each date of a sequence. Use this for rules that ``cron(_:in:)`` cannot express, such as
@@ -124,13 +128,8 @@ public struct JobSchedule: Sendable {
     ) -> JobSchedule {
         JobSchedule(
             nextTime: { time in makeDates(Date(milliseconds: time)).first { $0.milliseconds > time }?.milliseconds },
-            summary: sequenceSummary)
+            summary: "a sequence of dates", isSummaryComplete: false)
     }
-
-    private static let sequenceSummary: String = "a sequence of dates"
-
-    /// Returns whether both schedules are known to have the same times. Two sequences of dates cannot be compared.
-    func isKnownToEqual(_ other: JobSchedule) -> Bool { summary == other.summary && summary != Self.sequenceSummary }
 
     /// Returns the first scheduled time after `date`, or `nil` if there is none.
     public func next(after date: Date) -> Date? { next(after: date.milliseconds).map(Date.init(milliseconds:)) }

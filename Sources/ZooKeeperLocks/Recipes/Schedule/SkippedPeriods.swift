@@ -6,6 +6,8 @@ struct SkippedPeriods: Sendable {
     static let maximumCount: Int = 1000
 
     private let timeline: JobTimeline
+    /// When the instance became responsible for the job, which can be long before its first decision.
+    private let startTime: Int64
     /// Every period that is scheduled up to this time has been attempted or reported.
     private var accountedThrough: Int64?
     /// The period in the job's record, which this instance remembers if the job is removed.
@@ -15,7 +17,10 @@ struct SkippedPeriods: Sendable {
     private var unfinishedPeriod: Int64?
     private var hasDecided: Bool = false
 
-    init(_ timeline: JobTimeline) { self.timeline = timeline }
+    init(_ timeline: JobTimeline, startingAt startTime: Int64) {
+        self.timeline = timeline
+        self.startTime = startTime
+    }
 
     // MARK: Earlier periods
 
@@ -26,8 +31,9 @@ struct SkippedPeriods: Sendable {
         // Instances publish their next period in the control znode's timetable, and have then accounted for all earlier
         // ones. If there is no next period, they have accounted for all.
         let published = job.control?.timetable.map { ($0.next ?? .max) - 1 }
-        // A new instance continues from there, or else from the latest attempt. A new job has nothing to account for.
-        let initial = published ?? job.record?.scheduled ?? reached
+        // A new instance continues from there, or else from the latest attempt. It also accounts for every
+        // period since its own start.
+        var initial: Int64 { min(published ?? job.record?.scheduled ?? .max, timeline.position(at: startTime).reached) }
         // A remembered or stored time can be ahead of this clock, but must not cover periods that are still to come.
         let known = min(reached, accountedThrough ?? initial)
         accountedThrough = known

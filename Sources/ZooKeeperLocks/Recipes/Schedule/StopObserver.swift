@@ -14,8 +14,9 @@ final class StopObserver: Sendable {
         var task: Task<Void, Never>?
     }
 
-    /// How long a body runs before the instance watches for a stop. A shorter run saves that request.
-    private static let delay: Duration = .milliseconds(100)
+    /// How long a body runs before the instance watches for a stop. A shorter run saves that request, and an operator
+    /// needs longer to find the run and store the stop.
+    private static let delay: Duration = .milliseconds(5)
 
     private let firstEvent: Promise<FirstEvent> = Promise()
     private let state: Locked<State> = Locked(State())

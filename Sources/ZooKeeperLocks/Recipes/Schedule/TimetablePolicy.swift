@@ -4,12 +4,17 @@ struct TimetablePolicy: Sendable {
     private static let lagWhilePaused: Int64 = 10_000
 
     private let timeline: JobTimeline
+    /// When the instance became responsible for the job, which can be long before its first decision.
+    private let startTime: Int64
     /// The timetable that this instance last published or found published.
     private var published: JobTimetable?
     /// What the previous call of ``compare(_:record:at:)`` received.
     private var seen: (timetable: JobTimetable?, holder: String?)?
 
-    init(_ timeline: JobTimeline) { self.timeline = timeline }
+    init(_ timeline: JobTimeline, startingAt startTime: Int64) {
+        self.timeline = timeline
+        self.startTime = startTime
+    }
 
     private var schedule: JobSchedule { timeline.schedule }
 
@@ -19,7 +24,9 @@ struct TimetablePolicy: Sendable {
     {
         var timetable = JobTimetable(schedule: schedule.summary, next: position.next)
         if let delay = position.next.map(timeline.delay), delay > 0 { timetable.delay = delay }
-        timetable.since = startOfSchedule(at: position, replacing: stored, record: record)
+        let isLate = published == nil && startTime < position.now
+        let start = isLate ? timeline.position(at: startTime, started: record?.scheduled) : position
+        timetable.since = startOfSchedule(at: start, replacing: stored, record: record)
         return timetable
     }
 

@@ -9,7 +9,7 @@ import ZooKeeperTestKit
 @Suite(.lightweight) struct JobControlTests {
     @Test func onRequestInstanceReplacesAnotherTimetable() throws {
         let timeline = JobTimeline(schedule: .onRequest)
-        var (policy, control) = (TimetablePolicy(timeline), JobControlRecord())
+        var (policy, control) = (TimetablePolicy(timeline, startingAt: .max), JobControlRecord())
         let own = policy.timetable(at: timeline.position(at: 0), replacing: nil, record: nil)
         policy.recordPublished(own)
         for (stored, isReplaced) in [

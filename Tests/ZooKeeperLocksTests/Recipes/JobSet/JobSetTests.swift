@@ -126,6 +126,17 @@ import ServiceLifecycle
         #expect(await fleet.problems == [])
     }
 
+    @Test func changeLetsAPeriodThatWaitsForItsJitterRun() async throws {
+        let instance = try await fleet.start(["a": hourly], .init(maximumJitter: .seconds(600)))
+        try await fleet.clock.advance(to: january(5, 1, 0, 1))
+        try #require(fleet.starts.all.isEmpty)
+        try instance.set.setSchedules(["a": JobSetFleet.hourly(at: 30)])
+        try await fleet.clock.advance(to: january(5, 2, 20))
+        try await instance.stop()
+        #expect(fleet.starts.all == [Run("a", january(5, 1)), Run("a", january(5, 1, 30))])
+        #expect(await fleet.problems == [])
+    }
+
     @Test func keyThatIsAddedAgainDoesNotRepeatItsPeriod() async throws {
         let instance = try await fleet.start(["a": hourly], .init(makesUpMissedPeriod: true))
         for schedules in [[:], ["a": hourly], ["a": .cron("0 * * * *", in: .gmt)]] {
@@ -135,6 +146,63 @@ import ServiceLifecycle
         try await fleet.clock.advance(to: january(5, 0, 59))
         try await instance.stop()
         #expect(fleet.starts.all == [Run("a", january(5, 0))])
+    }
+
+    @Test func periodsThatEndBeforeAKeysFirstCheckAreReported() async throws {
+        let instance = try await fleet.start([:])
+        try await fleet.clock.advance(to: fleet.clock.now)
+        try await fleet.ensemble.disconnect(instance.set.client)
+        try instance.set.setSchedules(["a": hourly])
+        fleet.clock.now = january(5, 3, 30)
+        try await fleet.ensemble.reconnect(instance.set.client)
+        try await fleet.clock.advance(to: fleet.clock.now)
+        try await instance.stop()
+        #expect(fleet.starts.all == [Run("a", january(5, 3))])
+        #expect(await fleet.lines(containing: "missed a period").map { $0.contains(#"periods": 2"#) } == [true])
+    }
+
+    @Test func periodsOfANewScheduleThatEndDuringTheOldOnesRunAreReported() async throws {
+        let instance = try await fleet.start(["a": .daily(hour: 1, in: .gmt)]) { [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 4, 30))
+        }
+        try await fleet.clock.advance(to: january(5, 1, 30))
+        try instance.set.setSchedules(["a": hourly])
+        try await fleet.clock.advance(to: january(5, 4, 45))
+        try await instance.stop()
+        #expect(fleet.starts.all == [Run("a", january(5, 1)), Run("a", january(5, 4))])
+        #expect(await fleet.lines(containing: "missed a period").map { $0.contains(#"periods": 2"#) } == [true])
+    }
+
+    @Test func reloadingTheSameDatesDropsNoPeriodAndRepeatsNoReport() async throws {
+        func schedules(_ hours: Int...) -> [String: JobSchedule] {
+            ["a": .dates { _ in hours.map { january(5, $0) } }, "paused": .dates { _ in [january(9, 0)] }]
+        }
+        let instance = try await fleet.start(schedules(1)) { [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 3))
+        }
+        try await fleet.clock.advance(to: january(5, 1, 10))
+        try await instance.set.client.jobControl("/reports/paused").pause(reason: "")
+        for time in [january(5, 1, 30), january(5, 2, 30), january(5, 3, 30)] {
+            try await fleet.clock.advance(to: time)
+            try instance.set.setSchedules(schedules(1, 2, 4, time > january(5, 3) ? 6 : 5))
+        }
+        try await fleet.clock.advance(to: january(5, 7))
+        try await instance.stop()
+        #expect(fleet.starts.all == [1, 2, 4, 6].map { Run("a", january(5, $0)) })
+        #expect(await fleet.lines(containing: "is paused").count == 1)
+    }
+
+    @Test func changeThatTheDescriptionDoesNotShowTakesEffect() async throws {
+        func schedule(nanosecond: Int) -> JobSchedule {
+            var calendar = Calendar(identifier: .gregorian)
+            calendar.timeZone = .gmt
+            return .matching(DateComponents(minute: 0, second: 0, nanosecond: nanosecond), in: calendar)
+        }
+        let instance = try await fleet.start(["a": schedule(nanosecond: 0)])
+        try instance.set.setSchedules(["a": schedule(nanosecond: 500_000_000)])
+        try await fleet.clock.advance(to: january(5, 1, 30))
+        try await instance.stop()
+        #expect(fleet.starts.all == [Run("a", january(5, 1) + 0.5)])
     }
 
     /// Both instances get the same changes, one after the other, while runs take random times and wait for room.

@@ -82,7 +82,7 @@ import ZooKeeperTestKit
         let timeline = JobTimeline(schedule: .every(.milliseconds(10)))
         for (since, expected) in [(nil, 130), (132, 132)] as [(Int64?, Int64)] {
             let stored = JobTimetable(schedule: "other", next: 100, since: since, delay: 50)
-            let timetable = TimetablePolicy(timeline).timetable(
+            let timetable = TimetablePolicy(timeline, startingAt: .max).timetable(
                 at: timeline.position(at: 135), replacing: stored, record: nil)
             #expect(timetable.since == expected)
         }

@@ -82,7 +82,7 @@ extension RestoredFixture {
 
             // An instance continues after the completed period, and protects the job from the sweep.
             #expect(try await runInstance("/reports/\(key)", during: time(1, 30)...time(2, 30)) == [time(2)])
-            #expect(String(decoding: try await client.get(control).data, as: UTF8.self).contains("present"))
+            #expect(!String(decoding: try await client.get(control).data, as: UTF8.self).contains("absent"))
         }
     }
 
