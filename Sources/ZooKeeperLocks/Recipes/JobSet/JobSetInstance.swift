@@ -137,6 +137,7 @@ struct JobSetInstance {
         members[path] = member
         // At most 100 jobs are polled in a second.
         runner.pollingInterval = max(JobRunner.minimumPollingInterval, Int64(members.count) * 10)
+        runner.isWanted = { [table = set.table] in table.entries?[path] != nil }
         return JobSetStep(runner: runner, key: wanted.key, body: step == .attempt ? body : nil, inbox: inbox)
     }
 

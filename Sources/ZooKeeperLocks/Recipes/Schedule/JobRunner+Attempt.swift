@@ -18,9 +18,6 @@ extension JobRunner {
         var now: Int64
     }
 
-    /// The pause after the servers or the session's limits have made a try fail.
-    private static let tryDelay: Duration = .milliseconds(500)
-
     /// Acquires the job's lock, and makes an attempt if one is still due.
     ///
     /// - Returns: `false` if an instance that does not queue has not got the lock.
@@ -44,8 +41,10 @@ extension JobRunner {
                 return try await acquire(plan)
             } catch {
                 guard error.category == .unavailable || error.category == .overloaded else { throw error }
-                await lock.client.sleep(for: Self.tryDelay)
-                throw .timedOut(lock.path, ahead: nil, holder: nil)
+                // A try has a time limit, so in a lasting backlog only a call that keeps its place ever gets the lock.
+                var waiting = CallPlan.unlimited
+                waiting.collector = plan.collector
+                return try await acquire(waiting)
             }
         }
         let end: Void? = try await lock.client.runIfAvailable(
@@ -61,7 +60,7 @@ extension JobRunner {
             // The closure of a watchdog can keep the lock after this method has returned.
             lease.holder.onRelease { limit.cancel() }
         }
-        guard !isStopping, let (attempt, period) = try await begin(holding: lease) else { return }
+        guard !isStopping, isWanted(), let (attempt, period) = try await begin(holding: lease) else { return }
         try await run(attempt, in: period, holding: lease, body)
     }
 

@@ -2,10 +2,10 @@ import Foundation
 import Logging
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperTestKit
 import _ZooKeeperMutex
 
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 
 #if ServiceLifecycleSupport
@@ -31,6 +31,24 @@ import ServiceLifecycle
         let first = ["a/é", "b", "c"].map { Run($0, january(5, 1)) }
         #expect(Set(fleet.starts.all) == Set(first + [Run("a/é", january(5, 2))]))
         #expect(try await fleet.status(of: "a/é")?.runs.count == 2)
+    }
+
+    @Test func bodyFindsTheLastSuccessAfterSkippedAndFailedPeriods() async throws {
+        let client = try await fleet.ensemble.connect()
+        let set = try client.jobSet("/reports", options: .init(maximumAttempts: 1, clock: fleet.clock))
+        try set.setSchedules(["a": hourly])
+        let lastSuccesses = Recorder<Date?>()
+        let instance = Task {
+            try await set.run { _, time, lease in
+                lastSuccesses.append(try await client.lastRun(ofJobAt: lease.path)?.lastSuccess)
+                if time == january(5, 2) { throw JobFixture.Failure() }
+            }
+        }
+        try await fleet.clock.advance(to: january(5, 2))
+        fleet.clock.now = january(5, 5)
+        try await fleet.clock.advance(to: january(5, 6))
+        try await JobSetFleet.Instance(set: set, task: instance).stop()
+        #expect(lastSuccesses.all == [nil, january(5, 1), january(5, 1), january(5, 5)])
     }
 
     // MARK: The limit
@@ -124,6 +142,24 @@ import ServiceLifecycle
                 Run("running", january(5, 0, 40)), Run("changed", january(5, 0, 41)), Run("changed", january(5, 1, 10)),
             ])
         #expect(await fleet.problems == [])
+    }
+
+    @Test func keyThatIsRemovedWhileItsLockIsRequestedDoesNotRun() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let set = try client.jobSet("/reports", options: .init(clock: fleet.clock))
+            try set.setSchedules(["a": hourly])
+            let instance = Task { try await set.run { key, time, _ in fleet.starts.append(Run(key, time)) } }
+            try await fleet.clock.advance(to: fleet.clock.now)
+            interceptor.setRule { "\($0)".contains("/reports/a/_c_") ? .pause : .forward }
+            fleet.clock.now = january(5, 1)
+            try await waitUntil { !interceptor.held.isEmpty }
+            try set.setSchedules([:])
+            interceptor.resume()
+            try await fleet.clock.advance(to: january(5, 2))
+            instance.cancel()
+            try await instance.value
+        }
+        #expect(fleet.starts.all == [])
     }
 
     @Test func changeLetsAPeriodThatWaitsForItsJitterRun() async throws {
