@@ -140,6 +140,15 @@ struct RollingUpdateTests {
         try await eachVersionReadsDataStoredByTheOther(crashed, with: (release, releaseGoesFirst))
     }
 
+    @Test func rollbackAndAnotherUpgradeRepeatNoWorkOfTheNewRecipes() async throws {
+        let release = try #require(Release.tested.last)
+        let rollback = Scenario(
+            "rollback", Step("recipes", "1", prints: "job result shard"), Step("recipes", "1", prints: "shard"),
+            Step("recipes", "2", prints: "job result shard"), Step("recipes", "3", prints: "job result shard"),
+            Step("recipes", "3", prints: "shard"))
+        try await eachVersionReadsDataStoredByTheOther(rollback, with: (release, goesFirst: false))
+    }
+
     /// A failed call deletes a start record without the removal's lock, which only the current removal allows for.
     @Test func releaseDoesNotRemoveTheStartRecordOfACrashedCall() async throws {
         let release = try #require(Release.tested.last)

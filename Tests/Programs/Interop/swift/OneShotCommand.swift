@@ -51,6 +51,8 @@ struct OneShotCommand {
         case remove
         /// Runs a `SharedJob`. The text is its failing remainder.
         case job
+        /// Runs the `RolledBackRecipes`. The text is their round.
+        case recipes
     }
 
     private let servers: String
@@ -195,6 +197,11 @@ struct OneShotCommand {
                 return Array(text.utf8)
             }
             await report(isRepeat ? "done" : "not computed")
+        case .recipes:
+            #if !WITHOUT_SCHEDULED_JOBS
+            await report(
+                try await RolledBackRecipes(path: path, round: Int(text) ?? 1).run(client).joined(separator: " "))
+            #endif
         case .job:
             #if !WITHOUT_SCHEDULED_JOBS
             let instance = Task { try await SharedJob(path: path, failingRemainder: Int(text) ?? 0).run(client) }
