@@ -6,8 +6,9 @@ struct CloseSessionCommand: AsyncParsableCommand {
         commandName: "close-session",
         abstract: "Free the locks of a crashed service by closing the session in its session file.",
         discussion: """
-            A service with a session file holds a kernel lock on that file while it runs, so this command \
-            never closes the session of a live process. Run it on the same machine and as the same user, with the \
+            A service with a session file holds a kernel lock on that file while it runs, and this command closes the \
+            session only once that lock is free. Keep the file on a local file system: on NFS or in a folder that Docker \
+            Desktop shares, the lock can appear free while the service is running. Run it on the same machine and as the same user, with the \
             service's servers, TLS and SASL settings. It first waits for the close delay that the service has recorded.
 
             Exit status: 0 if the session was closed or had ended, or the file is empty or missing; 124 if the service \
