@@ -3,11 +3,12 @@ import ZooKeeperLocks
 
 /// Gives each tenant one batch of its rows, unless `limit` workers are already busy with that tenant.
 ///
+/// - Parameter process: Handles a batch. It must check each row again, fence its write, and catch each row's errors.
 /// - Returns: Whether any row was claimed. If none was, pause before the next call.
 func importBatches(
     of tenants: [String], limit: Int, _ client: ZooKeeperClient,
     unfinishedRows: (_ tenant: String) async throws -> [String],
-    by work: (_ tenant: String, ClaimedItem) async throws -> Void
+    by process: (_ tenant: String, ClaimedBatch) async throws -> Void
 ) async throws -> Bool {
     var count = 0
     for tenant in tenants.shuffled() {
@@ -17,12 +18,8 @@ func importBatches(
         // Take the permit first, and do not wait for it.
         try await permits.withPermitsIfAvailable { _ in
             try await claims.withBatch(of: unfinishedRows(tenant).shuffled(), upTo: 50) { batch in
-                for item in batch.items {
-                    try batch.checkHeld(item.id)
-                    try await work(tenant, item)
-                    await batch.release(item.id)
-                    count += 1
-                }
+                count += batch.items.count
+                try await process(tenant, batch)
             }
         }
     }

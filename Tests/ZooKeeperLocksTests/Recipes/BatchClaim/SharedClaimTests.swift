@@ -164,12 +164,12 @@ import _ZooKeeperMutex
             @Sendable func work() async throws -> Bool {
                 try await importBatches(of: ["large", "small"], limit: 2, client) { tenant in
                     rows.withLock { Array($0[tenant] ?? []) }
-                } by: { tenant, item in
+                } by: { tenant, batch in
                     if tenant == "large", mayFinish.current == nil {
                         #expect(busy.add() <= 2)
                         await mayFinish.value()
                     }
-                    rows.withLock { _ = $0[tenant]?.remove(item.id) }
+                    rows.withLock { $0[tenant]?.subtract(batch.items.map(\.id)) }
                 }
             }
             try await withThrowingDiscardingTaskGroup { group in
