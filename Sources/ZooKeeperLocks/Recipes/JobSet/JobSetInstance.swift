@@ -137,7 +137,10 @@ struct JobSetInstance {
         members[path] = member
         // At most 100 jobs are polled in a second.
         runner.pollingInterval = max(JobRunner.minimumPollingInterval, Int64(members.count) * 10)
-        runner.isWanted = { [table = set.table] in table.entries?[path] != nil }
+        runner.isWanted = { [table = set.table, entry = member.entry] start in
+            guard let current = table.entries?[path] else { return false }
+            return current === entry || (start ?? .min) <= current.since
+        }
         return JobSetStep(runner: runner, key: wanted.key, body: step == .attempt ? body : nil, inbox: inbox)
     }
 

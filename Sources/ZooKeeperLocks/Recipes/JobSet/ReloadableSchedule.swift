@@ -3,7 +3,7 @@ import _ZooKeeperMutex
 /// The schedule of one key, which an application sets again whenever any schedule of its set may have changed.
 ///
 /// A new runner would forget which periods are pending and what has been reported, so only a real change may cause one. A
-/// sequence of dates cannot be compared as a whole. It is therefore replaced in place if its current period stays the same.
+/// sequence of dates cannot be compared as a whole. It is therefore replaced in place if its current and next periods stay the same.
 final class ReloadableSchedule: Sendable {
     private let latest: Locked<JobSchedule>
 
@@ -22,7 +22,9 @@ final class ReloadableSchedule: Sendable {
         let own = latest.withLock { $0 }
         guard own.summary == other.summary else { return false }
         if own.isSummaryComplete, other.isSummaryComplete { return true }
-        return own.next(after: now) == other.next(after: now)
+        let next = own.next(after: now)
+        // The jitter of the next period depends on its end.
+        return next == other.next(after: now) && next.flatMap(own.next(after:)) == next.flatMap(other.next(after:))
             && own.period(containing: now) == other.period(containing: now)
     }
 

@@ -60,7 +60,7 @@ extension JobRunner {
             // The closure of a watchdog can keep the lock after this method has returned.
             lease.holder.onRelease { limit.cancel() }
         }
-        guard !isStopping, isWanted(), let (attempt, period) = try await begin(holding: lease) else { return }
+        guard !isStopping, let (attempt, period) = try await begin(holding: lease) else { return }
         try await run(attempt, in: period, holding: lease, body)
     }
 
@@ -68,6 +68,7 @@ extension JobRunner {
     private mutating func begin(holding lease: Lease) async throws -> (JobLedger.Attempt, JobPeriod)? {
         let current = try await read(holding: lease)
         guard let plan = planAttempt(from: current) else { return nil }
+        guard isWanted(plan.request == nil ? plan.period.start : nil) else { return nil }
         var state = JobState(control: current.control, history: current.history ?? Stored(), record: current.record)
         // Only an attempt needs the history. The start checks that none of the three znodes has changed since its read.
         if current.history == nil {

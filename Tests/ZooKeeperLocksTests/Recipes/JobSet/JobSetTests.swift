@@ -162,6 +162,38 @@ import ServiceLifecycle
         #expect(fleet.starts.all == [])
     }
 
+    @Test func replacedScheduleGetsNoPeriodThatBeginsWhileItsLockIsRequested() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let set = try client.jobSet("/reports", options: .init(clock: fleet.clock))
+            try set.setSchedules(["a": hourly])
+            let instance = Task { try await set.run { key, time, _ in fleet.starts.append(Run(key, time)) } }
+            try await fleet.clock.advance(to: fleet.clock.now)
+            interceptor.setRule { "\($0)".contains("/reports/a/_c_") ? .pause : .forward }
+            fleet.clock.now = january(5, 1)
+            try await waitUntil { !interceptor.held.isEmpty }
+            try set.setSchedules(["a": .daily(hour: 6, in: .gmt)])
+            fleet.clock.now = january(5, 3, 10)
+            interceptor.resume()
+            try await fleet.clock.advance(to: january(5, 7))
+            instance.cancel()
+            try await instance.value
+        }
+        #expect(fleet.starts.all == [Run("a", january(5, 6))])
+    }
+
+    @Test func addedDateShortensTheJitterOfThePeriodBeforeIt() async throws {
+        let dates = [january(5, 10), january(5, 10, 0, 10)]
+        let instance = try await fleet.start(["a": .dates { _ in [dates[0]] }], .init(maximumJitter: .seconds(3600)))
+        try await fleet.clock.advance(to: january(5, 9))
+        try instance.set.setSchedules(["a": .dates { _ in dates }])
+        // `advance` would wake the instance, which the real clock does not.
+        fleet.clock.now = january(5, 10, 0, 6)
+        try await waitUntil { !fleet.starts.all.isEmpty }
+        try await fleet.clock.advance(to: january(5, 12))
+        try await instance.stop()
+        #expect(fleet.starts.all == dates.map { Run("a", $0) })
+    }
+
     @Test func changeLetsAPeriodThatWaitsForItsJitterRun() async throws {
         let instance = try await fleet.start(["a": hourly], .init(maximumJitter: .seconds(600)))
         try await fleet.clock.advance(to: january(5, 1, 0, 1))
