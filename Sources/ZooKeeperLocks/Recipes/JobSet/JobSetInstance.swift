@@ -132,15 +132,15 @@ struct JobSetInstance {
             member.entry = wanted
             member.runner = JobRunner(
                 wanted.job, origin: origin, metrics: metrics, startingAt: max(wanted.since, startTime))
+            member.runner?.isWanted = { [table = set.table] start in
+                guard let current = table.entries?[path] else { return false }
+                return current === wanted || (start ?? .min) <= current.since
+            }
         }
         guard var runner = member.runner.take() else { return nil }
         members[path] = member
         // At most 100 jobs are polled in a second.
         runner.pollingInterval = max(JobRunner.minimumPollingInterval, Int64(members.count) * 10)
-        runner.isWanted = { [table = set.table, entry = member.entry] start in
-            guard let current = table.entries?[path] else { return false }
-            return current === entry || (start ?? .min) <= current.since
-        }
         return JobSetStep(runner: runner, key: wanted.key, body: step == .attempt ? body : nil, inbox: inbox)
     }
 

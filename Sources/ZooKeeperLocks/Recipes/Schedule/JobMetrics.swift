@@ -26,10 +26,9 @@ struct JobMetrics: Sendable {
         let factory = backend?.factory
         let dimension = ("path", path.string)
         self.path = path
-        let shared = backend.map { backend in
+        gauges = (hasGauges ? backend : nil).map { backend in
             backend.attachments.value(of: JobGauges.self) { JobGauges(backend.factory) }
         }
-        gauges = hasGauges ? shared : nil
         // Create the counters now, because a monitoring system cannot see an increase in a series that is new.
         skipped = JobNotice.SkipReason.allCases.reduce(into: [:]) { counters, reason in
             counters[reason] = factory.map {

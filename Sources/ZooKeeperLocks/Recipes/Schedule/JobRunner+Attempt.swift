@@ -20,7 +20,7 @@ extension JobRunner {
 
     /// Acquires the job's lock, and makes an attempt if one is still due.
     ///
-    /// - Returns: `false` if an instance that does not queue has not got the lock.
+    /// - Returns: `false` if an instance of a set has found the lock busy.
     @discardableResult mutating func attempt(_ body: Body, isolation: isolated (any Actor)?) async throws -> Bool {
         lockOutcome = .unknown
         let lock = job.lock
