@@ -6,10 +6,9 @@ extension BatchClaim {
     private static let participation: Duration = .seconds(600)
     private static let maximumConcurrentDeletions: Int = 64
 
-    func sweepRecords(of items: [ItemName]) {
-        for form in ItemName.Form.allCases where items.contains(where: { $0.form == form }) {
-            recordSweep(of: form).takePart(for: Self.participation, on: client)
-        }
+    /// Even an empty claim takes part for all forms, because the items of the old records may never be listed again.
+    func sweepRecords() {
+        for form in ItemName.Form.allCases { recordSweep(of: form).takePart(for: Self.participation, on: client) }
     }
 
     func recordSweep(of form: ItemName.Form) -> ExpirySweep {

@@ -146,6 +146,17 @@ import _ZooKeeperMutex
         }
     }
 
+    @Test(arguments: [[], ["plain"], ["a/b"]]) func anyClaimDeletesTheOldRecordsOfAllItems(items: [String]) async throws
+    {
+        try await with { jobs, _, _ in
+            await (try await jobs.claim(["old", "old/escaped"], upTo: 2)).release(cleanly: false)
+            var sweeping = jobs
+            sweeping.recordLifetime = .milliseconds(100)
+            try await sweeping.withBatch(of: items, upTo: 1) { _ in }
+            try await waitUntil(within: .seconds(20)) { try await jobs.entries().isEmpty }
+        }
+    }
+
     @Test func sweepKeepsARecentRecord() async throws {
         try await with { jobs, _, _ in
             await (try await jobs.claim(["a"], upTo: 1)).release(cleanly: false)
@@ -177,7 +188,7 @@ import _ZooKeeperMutex
                     group.addTask { @Sendable in while try await work() {} }
                     try await waitUntil { busy.value == number }
                 }
-                rows.withLock { $0["small"] = ["1", "2"] }
+                rows.withLock { $0["small"] = ["200", "201"] }
                 #expect(try await work())
                 #expect(rows.withLock { $0.mapValues(\.count) } == ["large": 200, "small": 0])
                 mayFinish.resolve(())
