@@ -49,7 +49,9 @@ struct ClaimRemoval: Sendable {
         let writes = removals.map { $0.write(finishOne) }
         let releases = session.services.claimReleases
         if mayWait, writes.count == 1 {
-            releases.submit(writes[0].write, in: session, timeout: first.requestTimeout, handler: writes[0].handler)
+            let (write, handler) = writes[0]
+            let isWaiting = releases.submit(write, in: session, timeout: first.requestTimeout, handler: handler)
+            guard isWaiting else { return }
             // A server that has stopped responding can still record finished work.
             TimerThread.shared.schedule(at: .now + groupWaitLimit) { releases.flush(first.paths.record, in: session) }
         } else {

@@ -37,16 +37,18 @@ final class GroupCommitDriver: Sendable {
     /// - Parameters:
     ///   - timeout: How long to wait for the response, once the write has been passed to the session.
     ///   - owner: If it ends while the write waits for its group or is parked, the write fails and is not sent.
-    func submit(
+    /// - Returns: Whether the write waits for its group.
+    @discardableResult func submit(
         _ write: QueueWrite, in session: Session, timeout: Duration, owner: (any RequestOwner)? = nil,
         handler: @escaping Handler
-    ) {
+    ) -> Bool {
         let member = Member(write: write, context: Caller(timeout: timeout, owner: owner, handler: handler))
         switch machine.withLock({ $0.add(member) }) {
         case .sendAlone: send(member, in: session)
         case .send(let group): send(group, in: session)
-        case .wait: break
+        case .wait: return true
         }
+        return false
     }
 
     /// Sends writes now, in as few transactions as possible.

@@ -22,9 +22,10 @@ extension QueueDriver {
         if let lastEmptiedNumber { entry.services.fastPaths.recordDeleteSent(sequence: lastEmptiedNumber, in: path) }
         let write = QueueWrite(path: path, kind: .leave(node: node(name)))
         if exit.isGrouped {
-            return entry.services.writes.submit(write, in: session, timeout: client.configuration.requestTimeout) {
+            entry.services.writes.submit(write, in: session, timeout: client.configuration.requestTimeout) {
                 entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: lastEmptiedNumber, entry)
             }
+            return
         }
         let request = QueueMachine.QueueRequest.delete(name, recordingAt: version).request(on: path, .init(acl: []))
         session.submit(request, deadline: deadline) {
