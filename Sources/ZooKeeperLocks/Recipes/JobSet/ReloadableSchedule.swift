@@ -21,7 +21,7 @@ final class ReloadableSchedule: Sendable {
     func continues(as other: JobSchedule, at now: Int64) -> Bool {
         let own = latest.withLock { $0 }
         guard own.summary == other.summary else { return false }
-        if own.isSummaryComplete, other.isSummaryComplete { return true }
+        if own.definition == other.definition, own.definition != .closure { return true }
         let next = own.next(after: now)
         // The jitter of the next period depends on its end.
         return next == other.next(after: now) && next.flatMap(own.next(after:)) == next.flatMap(other.next(after:))

@@ -14,14 +14,21 @@ public import Foundation
 ///
 /// Machines with different versions of `tzdata` can calculate different periods for the same job.
 public struct JobSchedule: Sendable {
+    /// What determines the times of a schedule.
+    indirect enum Definition: Equatable, Sendable {
+        case summary
+        case components(DateComponents, Calendar)
+        /// A closure, which cannot be compared.
+        case closure
+    }
+
     let nextTime: @Sendable (_ after: Int64) -> Int64?
     /// A human-readable description, which is the same on all instances that have the same schedule.
     let summary: String
     /// Why the schedule's arguments are invalid, or `nil` if they are valid.
     var problem: String?
     var isOnRequest = false
-    /// Whether two schedules with this summary always have the same times.
-    var isSummaryComplete: Bool = true
+    var definition: Definition = .summary
 
     /// Has no scheduled times, so that the job runs only when ``JobControl`` or `zklock job run` requests it.
     ///
@@ -62,7 +69,7 @@ public struct JobSchedule: Sendable {
         var calendar = Calendar(identifier: .gregorian)
         calendar.timeZone = timeZone
         var schedule = matching(DateComponents(hour: hour, minute: minute, second: 0), in: calendar)
-        schedule.isSummaryComplete = true
+        schedule.definition = .summary
         return schedule
     }
 
@@ -115,7 +122,7 @@ public struct JobSchedule: Sendable {
         return JobSchedule(
             nextTime: { [times = rule.times, fraction = rule.fraction] time in
                 times?.next(after: time - fraction, on: clock).map { $0 + fraction }
-            }, summary: rule.summary, isSummaryComplete: false)
+            }, summary: rule.summary, definition: .components(components, calendar))
     }
 
     /// Starts a period at each date of a sequence. Use this for rules that ``cron(_:in:)`` cannot express, such as
@@ -128,7 +135,7 @@ public struct JobSchedule: Sendable {
     ) -> JobSchedule {
         JobSchedule(
             nextTime: { time in makeDates(Date(milliseconds: time)).first { $0.milliseconds > time }?.milliseconds },
-            summary: "a sequence of dates", isSummaryComplete: false)
+            summary: "a sequence of dates", definition: .closure)
     }
 
     /// Returns the first scheduled time after `date`, or `nil` if there is none.
