@@ -20,8 +20,7 @@ public import Foundation
 /// Copies of a set share its schedules. The schedules themselves are not stored, so every instance must set them.
 ///
 /// An instance only tries a job's lock, and tries again when its queue is empty, so other code must not keep that lock busy.
-/// It joins the queue only after an outage or an overload has made the try fail. It can report a period as missed if
-/// another instance starts that period at its very end.
+/// It can report a period as missed if another instance starts that period at its very end.
 ///
 /// An instance watches each job's `schedule-control` znode, until the session's watches total 750,000 bytes of paths. It
 /// polls the remaining jobs every 10 s, or every 10 ms times the number of jobs if that is longer. Their periods start on

@@ -29,7 +29,8 @@ struct JobSetInstance {
     private let body: Body
     private let metrics: JobMetrics
     private let inbox: JobSetInbox = JobSetInbox()
-    private let startTime: Int64
+    /// When the instance started or its clock was last corrected. A new runner accounts for no earlier period.
+    private var startTime: Int64
     private var clock: ClockMonitor
     private var gauges: JobSetGauges
     private var queue: JobQueue<NodePath>
@@ -90,6 +91,7 @@ struct JobSetInstance {
                     throw LockError.session(ZooKeeperError(.closed, operation: "job set", path: set.path))
                 }
                 let (now, correction) = clock.read()
+                if correction != 0 { startTime = now }
                 applyTable()
                 for event in events { handle(event) }
                 if mustCheckAll || correction != 0 { for path in members.keys { queue.wake(path) } }
@@ -146,8 +148,8 @@ struct JobSetInstance {
 
     private mutating func handle(_ event: JobSetInbox.Event) {
         switch event {
-        // A check observes its watches again when it ends, and one follows every attempt.
-        case .changed(let path): if members[path] != nil, !queue.isBusy(path) { queue.wake(path) }
+        // The event can belong to an earlier check's watch. During a step, the check that follows it sees the change.
+        case .changed(let path): if members[path]?.runner?.watch?.hasEnded == true { queue.wake(path) }
         case .finished(let runner, let outcome): finish(runner, outcome)
         }
     }
@@ -160,7 +162,7 @@ struct JobSetInstance {
         case .checked(let need):
             member.pendingTime = min(need.due ?? need.nextCheck, need.period ?? .max)
             queue.finish(path, with: need)
-            runner.onChange { [inbox] in inbox.post(.changed(path)) }
+            runner.watch?.onEnd { [inbox] in inbox.post(.changed(path)) }
             recordState(of: runner)
         case .attempted(let end):
             queue.finish(path, with: JobNeed(nextCheck: end))

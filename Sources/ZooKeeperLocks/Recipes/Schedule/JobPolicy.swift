@@ -219,6 +219,7 @@ struct JobPolicy: Sendable {
     mutating func correctClock(by correction: Int64) {
         guard correction != 0 else { return }
         activity.correctClock(by: correction)
+        skipped.correctClock(by: correction)
         retry?.time += correction
         finishedPeriod = nil
         clockIsWrongUntil = nil

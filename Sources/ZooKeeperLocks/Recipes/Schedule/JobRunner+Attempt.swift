@@ -31,24 +31,8 @@ extension JobRunner {
             LockQueue.BodyLease(
                 lease: try await lock.acquire(plan, file: origin.file, line: origin.line), preparesWork: true)
         }
-        if queuesForLock {
-            try await lock.client.run(
-                { try await attemptIfDue(holding: $0, body) }, .unlimited, isolation: isolation, acquire: acquire)
-            return true
-        }
-        func tryToAcquire(_ plan: CallPlan) async throws(LockError) -> LockQueue.BodyLease {
-            do throws(LockError) {
-                return try await acquire(plan)
-            } catch {
-                guard error.category == .unavailable || error.category == .overloaded else { throw error }
-                // A try has a time limit, so in a lasting backlog only a call that keeps its place ever gets the lock.
-                var waiting = CallPlan.unlimited
-                waiting.collector = plan.collector
-                return try await acquire(waiting)
-            }
-        }
         let end: Void? = try await lock.client.runIfAvailable(
-            { try await attemptIfDue(holding: $0, body) }, .zero, isolation: isolation, acquire: tryToAcquire)
+            { try await attemptIfDue(holding: $0, body) }, nil, isolation: isolation, acquire: acquire)
         return end != nil
     }
 

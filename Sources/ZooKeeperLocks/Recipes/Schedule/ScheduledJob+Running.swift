@@ -20,7 +20,7 @@ extension ScheduledJob {
                         try await runner.attempt(body, isolation: isolation)
                     } else {
                         let wakeUp = Promise<Void>()
-                        runner.onChange { wakeUp.resolve(()) }
+                        runner.watch?.onEnd { wakeUp.resolve(()) }
                         await sleep(until: need.nextCheck, or: wakeUp)
                     }
                 } catch {

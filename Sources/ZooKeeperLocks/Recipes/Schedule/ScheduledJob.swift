@@ -168,7 +168,7 @@ public struct ScheduledJob: Sendable {
         // The lock's own limit uses real time, so the runner applies the limit for another clock.
         let configuration = QueueConfiguration(
             label: options.label, acl: options.acl,
-            maximumHold: options.clock == nil ? options.maximumHold : nil, watchesBusyQueue: setPath != nil,
+            maximumHold: options.clock == nil ? options.maximumHold : nil, leavesBusyQueue: setPath != nil,
             isLongRunning: true, recipe: .job,
             metricsPath: setPath)
         lock = try DistributedLock(path, client: client, configuration: configuration)

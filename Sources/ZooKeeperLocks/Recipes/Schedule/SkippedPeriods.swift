@@ -7,7 +7,7 @@ struct SkippedPeriods: Sendable {
 
     private let timeline: JobTimeline
     /// When the instance became responsible for the job, which can be long before its first decision.
-    private let startTime: Int64
+    private var startTime: Int64
     /// Every period that is scheduled up to this time has been attempted or reported.
     private var accountedThrough: Int64?
     /// The period in the job's record, which this instance remembers if the job is removed.
@@ -21,6 +21,8 @@ struct SkippedPeriods: Sendable {
         self.timeline = timeline
         self.startTime = startTime
     }
+
+    mutating func correctClock(by correction: Int64) { startTime += correction }
 
     // MARK: Earlier periods
 

@@ -5,7 +5,7 @@ struct TimetablePolicy: Sendable {
 
     private let timeline: JobTimeline
     /// When the instance became responsible for the job, which can be long before its first decision.
-    private let startTime: Int64
+    private var startTime: Int64
     /// The timetable that this instance last published or found published.
     private var published: JobTimetable?
     /// What the previous call of ``compare(_:record:at:)`` received.
@@ -106,6 +106,8 @@ struct TimetablePolicy: Sendable {
         }
         return (stored.delay ?? 0) < delay ? stored.next : nil
     }
+
+    mutating func correctClock(by correction: Int64) { startTime += correction }
 
     mutating func recordPublished(_ timetable: JobTimetable) { published = timetable }
 

@@ -82,6 +82,33 @@ import ServiceLifecycle
         #expect(await fleet.problems == [])
     }
 
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)))
+    func outageDoesNotMakeAnInstanceSpendItsRoomOnAnotherInstancesRun() async throws {
+        let (ensemble, fleet) = (InterceptedEnsemble(), JobSetFleet())
+        var configuration = MemoryEnsemble.testConfiguration
+        configuration.requestTimeout = .milliseconds(500)
+        try await ensemble.with { other, _ in
+            try await ensemble.with(configuration) { client, interceptor in
+                let set = try client.jobSet("/reports", maximumConcurrentRuns: 1, options: .init(clock: fleet.clock))
+                try set.setSchedules(["long": hourly, "short": JobSetFleet.hourly(at: 10)])
+                let instance = Task { try await set.run { key, time, _ in fleet.starts.append(Run(key, time)) } }
+                defer { instance.cancel() }
+                try await fleet.clock.advance(to: fleet.clock.now)
+                try await other.lock("/reports/long").withLock { _ in
+                    interceptor.setRule { "\($0)".contains("/reports/long/_c_") ? .pause : .forward }
+                    fleet.clock.now = january(5, 1)
+                    try await waitUntil { !interceptor.held.isEmpty }
+                    // The outage outlasts the time limit of an ordinary try.
+                    try await Task.sleep(for: configuration.requestTimeout * 2)
+                    interceptor.resume()
+                    fleet.clock.now = january(5, 1, 10)
+                    try await waitUntil(within: .seconds(20)) { fleet.starts.all == [Run("short", january(5, 1, 10))] }
+                }
+                try await waitUntil { fleet.starts.all.last == Run("long", january(5, 1)) }
+            }
+        }
+    }
+
     @Test func periodThatEndsWithoutRoomIsReportedWhileTheSetIsStillFull() async throws {
         let instance = try await fleet.start(
             ["long": .daily(hour: 0, minute: 45, in: .gmt), "short": hourly], limit: 1

@@ -3,8 +3,10 @@ import Logging
 import TestSupport
 import Testing
 import ZooKeeper
-import ZooKeeperLocks
+
 import ZooKeeperTestKit
+
+@testable import ZooKeeperLocks
 
 #if ServiceLifecycleSupport
 import ServiceLifecycle
@@ -22,6 +24,19 @@ import ServiceLifecycle
         try await job.clock.advance(to: january(7, 12))
         try await instance.stop()
         #expect(job.periods.all == [january(6, 2), january(7, 2)])
+    }
+
+    @Test func clockThatIsSetForwardsBeforeTheFirstReadMissesNoPeriod() {
+        let timeline = JobTimeline(schedule: .every(.milliseconds(10)))
+        var policy = JobPolicy(timeline, options: .init(), startingAt: 0)
+        var timetables = TimetablePolicy(timeline, startingAt: 0)
+        policy.correctClock(by: 5005)
+        timetables.correctClock(by: 5005)
+        let position = timeline.position(at: 5006)
+        _ = policy.decide(.init(position: position))
+        #expect(policy.takeNotices().isEmpty)
+        let previous = JobTimetable(schedule: "another", next: 6000)
+        #expect(timetables.timetable(at: position, replacing: previous, record: nil).since == 5005)
     }
 
     @Test func movedScheduleIsNotMadeUpEvenAfterARestart() async throws {
