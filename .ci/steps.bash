@@ -122,5 +122,7 @@ run_tests() {
     fi
     printf '\n== failures\n'
     grep -a -A 4 -E 'recorded an issue|Sanitizer:|error:|Fatal error|exited with' "$log" || tail -n 40 "$log"
+    # A test that hangs ends in a backtrace of all threads, which would bury its name.
+    grep -a -o -E '(Test .* recorded an issue|Fatal error).*' "$log" | cut -c 1-200 | tail -n 5 || true
     exit 1
 }
