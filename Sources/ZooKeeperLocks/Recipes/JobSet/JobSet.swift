@@ -98,7 +98,7 @@ public struct JobSet: Sendable {
                 throw self.error("no schedule was changed, because of the key '\(name)': \(error.detail)", error.code)
             }
         }
-        table.replace(with: entries, reloaded: reloaded)
+        table.replace(with: entries, reloaded: reloaded, at: now)
     }
 
     /// Takes part in the set's jobs, and runs `body` for each period and requested run that this instance gets.

@@ -15,13 +15,20 @@ struct JobSetInstance {
         var wanted: JobTable.Entry?
         /// The entry that `runner` was created for.
         var entry: JobTable.Entry?
+        /// The latest entry that has had a period, but was replaced before it got a runner.
+        var overtaken: JobTable.Entry?
         /// `nil` during a step.
         @Boxed var runner: JobRunner? = nil
         /// The earliest time at which that entry's schedule may need an attempt.
         var pendingTime: Int64 = .max
 
         /// A schedule is replaced only after a period whose scheduled time had already come has had its attempt.
-        var needsNewRunner: Bool { entry !== wanted && pendingTime > (wanted?.since ?? .min) }
+        var needsNewRunner: Bool { entry !== wanted && pendingTime > (entry?.end ?? .min) }
+
+        mutating func want(_ new: JobTable.Entry) {
+            if let wanted, wanted !== entry, wanted.hasHadPeriod { overtaken = wanted }
+            wanted = new
+        }
     }
 
     private let set: JobSet
@@ -123,7 +130,7 @@ struct JobSetInstance {
             if queue.isBusy(path) { members[path]?.wanted = nil } else { remove(path) }
         }
         for (path, entry) in entries where members[path]?.wanted !== entry {
-            members[path, default: Member()].wanted = entry
+            members[path, default: Member()].want(entry)
             queue.wake(path)
         }
     }
@@ -131,12 +138,12 @@ struct JobSetInstance {
     private mutating func work(for step: JobQueue<NodePath>.Step, at path: NodePath) -> JobSetStep? {
         guard var member = members[path], let wanted = member.wanted else { return nil }
         if member.needsNewRunner {
-            member.entry = wanted
+            let entry = member.overtaken.take() ?? wanted
+            member.entry = entry
             member.runner = JobRunner(
-                wanted.job, origin: origin, metrics: metrics, startingAt: max(wanted.since, startTime))
+                entry.job, origin: origin, metrics: metrics, startingAt: max(entry.since, startTime))
             member.runner?.isWanted = { [table = set.table] start in
-                guard let current = table.entries?[path] else { return false }
-                return current === wanted || (start ?? .min) <= current.since
+                table.entries?[path] != nil && (start ?? .min) <= entry.end
             }
         }
         guard var runner = member.runner.take() else { return nil }

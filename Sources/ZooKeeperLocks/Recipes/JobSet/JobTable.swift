@@ -1,3 +1,4 @@
+import Synchronization
 import ZooKeeper
 import _ZooKeeperMutex
 
@@ -10,6 +11,12 @@ final class JobTable: Sendable {
         let job: ScheduledJob
         /// When the schedule was set, on the job's clock.
         let since: Int64
+        fileprivate let replacementTime: Atomic<Int64> = Atomic(.max)
+
+        /// When the schedule was changed or its key was removed. No later period of it may run.
+        var end: Int64 { replacementTime.load(ordering: .relaxed) }
+        /// Whether one of its periods began before its end.
+        var hasHadPeriod: Bool { job.schedule.next(after: since).map { $0 <= end } ?? false }
 
         init(key: String, schedule: ReloadableSchedule, job: ScheduledJob, since: Int64) {
             self.key = key
@@ -36,9 +43,14 @@ final class JobTable: Sendable {
     var current: (entries: Entries?, replacement: Promise<Void>) { state.withLock { ($0.entries, $0.replacement) } }
 
     /// - Parameter reloaded: The new values of the schedules whose entries stay.
-    func replace(with entries: Entries, reloaded: [(ReloadableSchedule, JobSchedule)]) {
+    func replace(with entries: Entries, reloaded: [(ReloadableSchedule, JobSchedule)], at now: Int64) {
         let previous = state.withLock { state in
             for (schedule, value) in reloaded { schedule.replace(with: value) }
+            for (path, entry) in state.entries ?? [:] where entries[path] !== entry {
+                entry.replacementTime.store(now, ordering: .relaxed)
+            }
+            // A concurrent call may have ended an entry that this one keeps.
+            for entry in entries.values { entry.replacementTime.store(.max, ordering: .relaxed) }
             return exchange(&state, with: State(entries: entries))
         }
         previous.replacement.resolve(())

@@ -109,6 +109,26 @@ import ServiceLifecycle
         }
     }
 
+    @Test func dueJobWaitsForRoomInAFullSession() async throws {
+        var configuration = MemoryEnsemble.testConfiguration.logging(to: fleet.log)
+        configuration.maximumEphemeralBytes = 65_536
+        try await fleet.ensemble.with(configuration) { client in
+            let set = try client.jobSet("/reports", options: .init(clock: fleet.clock))
+            try set.setSchedules([String(repeating: "a", count: 1000): hourly])
+            let instance = Task { try await set.run { key, time, _ in fleet.starts.append(Run(key, time)) } }
+            defer { instance.cancel() }
+            try await fleet.clock.advance(to: fleet.clock.now)
+            var leases: [Lease] = []
+            while let lease = try? await client.lock("/other/\(leases.count)").tryAcquire() { leases.append(lease) }
+            fleet.clock.now = january(5, 1)
+            let services = try #require(client.currentSession).services
+            try await waitUntil { services.queuedCallCount == 1 || fleet.log.all.contains { $0.hasPrefix("error") } }
+            for lease in leases { await lease.release() }
+            try #require(fleet.log.all.filter { $0.hasPrefix("error") } == [])
+            try await waitUntil { fleet.starts.all.map(\.time) == [january(5, 1)] }
+        }
+    }
+
     @Test func periodThatEndsWithoutRoomIsReportedWhileTheSetIsStillFull() async throws {
         let instance = try await fleet.start(
             ["long": .daily(hour: 0, minute: 45, in: .gmt), "short": hourly], limit: 1
@@ -169,6 +189,24 @@ import ServiceLifecycle
                 Run("running", january(5, 0, 40)), Run("changed", january(5, 0, 41)), Run("changed", january(5, 1, 10)),
             ])
         #expect(await fleet.problems == [])
+    }
+
+    /// The run for 2:00 lasts until 7:00, and the schedule changes at 3:00 and 5:00.
+    @Test(arguments: [
+        ([[2, 4], [10], [11]], [2, 11]), ([[2], [4], [10]], [2, 4, 10]), ([[2], [6], [10]], [2, 10]),
+    ])
+    func eachOfTwoChangesDuringARunAppliesUntilTheNext(hours: [[Int]], runs: [Int]) async throws {
+        let schedules = hours.map { hours in ["a": JobSchedule.dates { _ in hours.map { january(5, $0) } }] }
+        let instance = try await fleet.start(schedules[0]) { [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 7))
+        }
+        for (hour, schedule) in zip([3, 5], schedules.dropFirst()) {
+            try await fleet.clock.advance(to: january(5, hour))
+            try instance.set.setSchedules(schedule)
+        }
+        try await fleet.clock.advance(to: january(5, 12))
+        try await instance.stop()
+        #expect(fleet.starts.all == runs.map { Run("a", january(5, $0)) })
     }
 
     @Test func keyThatIsRemovedWhileItsLockIsRequestedDoesNotRun() async throws {

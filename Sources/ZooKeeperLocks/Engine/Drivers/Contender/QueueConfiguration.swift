@@ -30,8 +30,8 @@ struct QueueConfiguration: Sendable {
     /// The operations that one call of a recipe adds to its entry and its release.
     var recipeWrites: RecipeWrites?
     var expectsBusyQueue = false
-    /// Whether a call waits only for the servers, and finds the lock unavailable if another contender is ahead. An ordinary
-    /// try would never get through a lasting backlog. The recipe watches a busy queue, and so needs no ``AvailabilityCheck``.
+    /// Whether a call waits for the servers and for room in its session, but finds the lock unavailable if another contender
+    /// is ahead. An ordinary try would never get through a lasting backlog.
     var leavesBusyQueue: Bool = false
     /// Returns the data for a path that is missing or empty, if that depends on other znodes.
     var readInitialData: (@Sendable () async throws(ZooKeeperError) -> [UInt8])?

@@ -33,7 +33,6 @@ extension MachineDriver {
         // During a shutdown, the call enters, so that it reports the shutdown and not a busy lock.
         if client.isShuttingDown { return false }
         if configuration.expectsBusyQueue { return true }
-        if configuration.leavesBusyQueue { return false }
         // A caller with an `onPosition` handler expects a position, which only a znode has. A contender that tasks
         // share always has that handler, even if none of the tasks has one.
         let callerExpectsPosition = ticket.onPosition != nil && configuration.turns == nil

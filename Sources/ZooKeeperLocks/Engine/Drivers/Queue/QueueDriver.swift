@@ -47,7 +47,8 @@ final class QueueDriver: MachineDriver {
         lockQueue = ticket.lockQueue
         self.takesTurns = takesTurns
         var machine = QueueMachine(
-            onlyIfAvailable: ticket.plan.onlyIfAvailable, policy: lockQueue.policy, injectedBugs: ticket.injectedBugs)
+            onlyIfAvailable: ticket.plan.onlyIfAvailable || lockQueue.configuration.leavesBusyQueue,
+            policy: lockQueue.policy, injectedBugs: ticket.injectedBugs)
         machine.reportsUncontendedPosition = ticket.onPosition != nil
         core = Locked(DriverCore(consume machine, DriverState()))
     }
