@@ -119,8 +119,8 @@ def _command(operation: str, title: str) -> Row:
     )
 
 
-def _kit(name: str, title: str) -> Row:
-    return Row(name, title, "call", (1_000, 10_000), lambda count: {"workload": name, "count": count}, interface="kits", rounds=(5, 3))
+def _kit(name: str, title: str, unit: str = "call", sizes: tuple[int, int] = (1_000, 10_000)) -> Row:
+    return Row(name, title, unit, sizes, lambda count: {"workload": name, "count": count}, interface="kits", rounds=(5, 3))
 
 
 _LOCK_PEERS = ("earlier", RAW_C, "curator", "etcd")
@@ -145,6 +145,11 @@ ALL = [
     ),
     _once("once-new", "`RunOnce`: new keys", is_cached=False),
     _once("once-cached", "`RunOnce`: cache hits", is_cached=True),
+    Row(
+        "store", "Result store: new keys", "call", (1, TASKS),
+        lambda tasks: {"workload": "once", "tasks": tasks, "cycles": _cycles(tasks), "count": _calls(tasks)},
+        ("earlier", "curator", "etcd"), units=_calls, interface="kits", rounds=(5, 3),
+    ),
     _batch("batch", "Batch claim", overlaps=True),
     _batch("batch-apart", "Batch claim, little overlap", overlaps=False),
     Row(
@@ -155,6 +160,8 @@ ALL = [
         "jobs-idle", "Jobs: CPU time in an idle second", "job", (100, 1_000),
         lambda count: {"workload": "idle-jobs", "count": count, "seconds": 4}, figure=_idle_cpu, rounds=(1, 1),
     ),
+    _kit("job-set", "Job set: delay until all start", "job"),
+    _kit("shards", "Shards: a fourth instance joins", "moved shard", (100, 1_000)),
     _command("run", "`zklock run … -- true`"),
     _command("ls", "`zklock ls`"),
     Row(

@@ -79,7 +79,8 @@ class FeatureBench(Bench):
 
     def program(self, entry: contenders.Entry) -> processes.Contender:
         """Returns the process that receives the requests of the current row."""
-        if self.row.interface == "library":
+        is_peer_of_kits = self.row.interface == "kits" and entry.name != contenders.OURS
+        if self.row.interface == "library" or is_peer_of_kits:
             contender = self.contender(entry)
             self.measured_pid = contender.process.pid
             return contender

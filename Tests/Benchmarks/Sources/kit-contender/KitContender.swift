@@ -4,35 +4,44 @@ import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// The benchmark contender for the test kits. Usage: `kit-contender SESSION-TIMEOUT-MS HOST:PORT`.
+/// The benchmark contender for the test kits, and for the recipes that the earlier release lacks, against which `contender`
+/// must compile. Usage: `kit-contender SESSION-TIMEOUT-MS HOST:PORT`.
 @main
 struct KitContender {
     struct Request: Decodable {
         enum Workload: String, Decodable {
             case memoryEnsemble = "memory-ensemble"
             case faultProxy = "fault-proxy"
+            case jobSet = "job-set"
+            case once, shards
         }
 
         var workload: Workload
         var path: String
         var count: Int
+        var tasks: Int?
     }
 
     static func main() async throws {
-        let port = CommandLine.arguments.last?.split(separator: ":").last.flatMap { Int($0) } ?? 2181
+        let server = CommandLine.arguments.last ?? ""
         while let line = readLine() {
             let request = try JSONDecoder().decode(Request.self, from: Data(line.utf8))
-            let elapsed = try await perform(request, serverPort: port)
+            let elapsed = try await perform(request, server: server)
             let response = ["grants": request.count, "elapsed_ns": Int(elapsed / .nanoseconds(1))]
             try FileHandle.standardOutput.write(contentsOf: JSONEncoder().encode(response) + Data("\n".utf8))
         }
     }
 
-    private static func perform(_ request: Request, serverPort: Int) async throws -> Duration {
+    private static func perform(_ request: Request, server: String) async throws -> Duration {
+        let configuration = ZooKeeperClient.Configuration(servers: server)
         switch request.workload {
-        case .memoryEnsemble: try await MemoryEnsemble().with { try await lockKeys(request, $0) }
+        case .once: return try await ZooKeeperClient.with(configuration) { try await storeResults(request, $0) }
+        case .jobSet: return try await ZooKeeperClient.with(configuration) { try await startJobSet(request, $0) }
+        case .shards: return try await joinShardGroup(request, configuration)
+        case .memoryEnsemble: return try await MemoryEnsemble().with { try await lockKeys(request, $0) }
         case .faultProxy:
-            try await FaultProxy.with(to: "127.0.0.1", serverPort) { proxy in
+            let port = server.split(separator: ":").last.flatMap { Int($0) } ?? 2181
+            return try await FaultProxy.with(to: "127.0.0.1", port) { proxy in
                 await proxy.delay(.milliseconds(1))
                 return try await ZooKeeperClient.with(.init(servers: proxy.connectString)) {
                     try await lockKeys(request, $0)
