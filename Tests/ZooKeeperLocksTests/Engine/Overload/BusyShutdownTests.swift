@@ -28,6 +28,16 @@ import _ZooKeeperMutex
             }
         }
 
+        /// Other writes, such as that of an ACL's anchor, can wait in the backlog before the body has ended.
+        func isRecord(_ operation: Transaction.Operation) -> Bool {
+            switch (self, operation) {
+            case (.batch, .delete(let path, _)): path.string == "/r/attempts/a"
+            case (.result, .set(let path, _, _)), (.result, .create(let path, _, _, _)): path.string == "/r/result"
+            case (.job, .set(let path, _, _)): path.string == "/r/schedule"
+            default: false
+            }
+        }
+
         func isRecorded(_ client: ZooKeeperClient) async throws -> Bool {
             switch self {
             case .batch:
@@ -38,9 +48,9 @@ import _ZooKeeperMutex
         }
     }
 
-    private func hasParkedWrite(_ client: ZooKeeperClient) -> Bool {
+    private func hasParkedRecord(of work: Work, in client: ZooKeeperClient) -> Bool {
         client.currentSession?.core.withLock { core in
-            core.parked.contains { !$0.request.operations.isEmpty && $0.request.changesZnodes }
+            core.parked.contains { $0.request.operations.contains(where: work.isRecord) }
         } ?? false
     }
 
@@ -77,7 +87,7 @@ import _ZooKeeperMutex
                     link.resolve(overloaded)
                 }
             }
-            try await waitUntil { hasParkedWrite(client) }
+            try await waitUntil { hasParkedRecord(of: work, in: client) }
             await link.value().run { await isGraceful ? client.shutDown() : client.stopHoldersAndClose() }
             _ = await worker.result
         }
@@ -102,7 +112,7 @@ import _ZooKeeperMutex
                 call.cancel()
                 try await link.run {
                     _ = await call.result
-                    try await waitUntil { hasParkedWrite(client) }
+                    try await waitUntil { hasParkedRecord(of: .batch, in: client) }
                     await client.shutDown()
                 }
             }
