@@ -26,8 +26,10 @@ final class Shop: Sendable {
     func services() throws -> [any Service] {
         let election = try client.election("/shop/scheduler")
         let report = try client.schedule("/shop/report", every: .seconds(30))
+        let invoices = try client.jobSet("/shop/invoices")
+        try invoices.setSchedules(["acme": .every(.seconds(30))])
         return [
-            client, election.service { Scheduler() },
+            client, election.service { Scheduler() }, invoices.service { _, _, _ in },
             report.service { [self] _, _ in if isReportBroken.load(ordering: .relaxed) { throw ReportError() } },
         ]
     }
