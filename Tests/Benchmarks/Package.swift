@@ -14,7 +14,8 @@ let package = Package(
             ],
             swiftSettings: [.swiftLanguageMode(.v6)]
         ),
-        // A separate executable, so that the other workloads need no optimized build of SwiftNIO.
+        // A separate executable, so that the other workloads need no optimized build of SwiftNIO, and compile against the
+        // earlier release.
         .executableTarget(
             name: "kit-contender",
             dependencies: ["ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit"].map {

@@ -64,7 +64,8 @@ public struct JobSet: Sendable {
     ///
     /// - A key with the same schedule as before is not affected.
     /// - A new or changed schedule applies to the periods that become due after this call. If a period of the previous
-    ///   schedule is already due or waiting for its jitter, it gets its attempt first.
+    ///   schedule is already due or waiting for its jitter, it gets its attempt first. If it ends while it waits for
+    ///   room, the new schedule's current period can run instead.
     /// - A removed key gets no further run, but one that is starting or in progress finishes.
     /// - A key that returns before its znodes are deleted continues like a job after a restart, and otherwise as a new job.
     ///

@@ -19,7 +19,7 @@ struct JobSetInstance {
         var overtaken: JobTable.Entry?
         /// `nil` during a step.
         @Boxed var runner: JobRunner? = nil
-        /// The earliest time at which that entry's schedule may need an attempt.
+        /// The earliest time at which the schedule of `entry` may need an attempt.
         var pendingTime: Int64 = .max
 
         /// A schedule is replaced only after a period whose scheduled time had already come has had its attempt.
