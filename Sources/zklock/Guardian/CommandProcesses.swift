@@ -38,6 +38,8 @@ struct CommandProcesses {
     /// `signal`. A process that started after the request may be part of a cleanup, so it is otherwise spared until the
     /// previous call has found that it has outlived its parent.
     mutating func passRequestOn(by signal: Int32) {
+        // Read these first, because an orphan that starts after the search would seem to be hidden.
+        let children = ProcessTree.ownChildren ?? []
         let entries = search()
         let visible = Set(entries.map(\.pid))
         var guardedElsewhere: Set<pid_t> = []
@@ -54,7 +56,7 @@ struct CommandProcesses {
         }
         nextToAsk = Set(entries.filter { !visible.contains($0.parent) }.map(\.identity))
         // `hidepid` hides some processes, but not that they are the guardian's children.
-        for child in ProcessTree.ownChildren ?? [] where !visible.contains(child) {
+        for child in children where !visible.contains(child) {
             if asked.insert(.init(pid: child)).inserted { kill(child, signal) }
         }
     }

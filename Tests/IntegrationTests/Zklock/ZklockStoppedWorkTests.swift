@@ -108,6 +108,20 @@ import ZooKeeperLocks
         }
     }
 
+    /// Each helper keeps replacing itself with a new orphan, so some of them start while the guardian reads `/proc`.
+    @Test func helpersThatStartWhileTheRequestIsPassedOnCanFinish() async throws {
+        let worker = #"""
+            $SIG{TERM} = sub { $stop = 1 }; $| = 1; print "ready\n"; select undef, undef, undef, 0.001 until $stop;
+            $SIG{TERM} = "DEFAULT"; fork; fork; fork; fork && exit for 1..100; print "saved\n"
+            """#
+        try await withZklock { zklock, _ in
+            let script = #"trap 'sleep 0.02; exit' TERM; perl -e "$0" & wait"#
+            let run = ["run", "--session-timeout", "40s", "--kill-after", "8s", "/x", "--", "sh", "-c", script, worker]
+            let ended = try await zklock.run(run) { _ in try await zklock.check("revoke /x") }
+            #expect(ended.output == "ready\n" + String(repeating: "saved\n", count: 8), "\(ended)")
+        }
+    }
+
     @Test func workerThatCannotGetTheTerminalIsKilled() async throws {
         try await withZklock { zklock, _ in
             try await PseudoTerminal.with(zklock) { terminal in
