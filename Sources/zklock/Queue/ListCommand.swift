@@ -93,10 +93,10 @@ struct ListCommand: AsyncParsableCommand {
             queue.others.removeAll(where: ChildName.jobNodes.contains)
         }
         let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
-        // Next to items, results or a blocked lock, the message that no locks are held would suggest that nothing was found.
+        // Next to jobs, records or a blocked lock, the message that no locks are held would suggest that nothing was found.
         let hasRecords = [contents.claims, contents.results].compactMap { $0 }.contains { $0.count > 0 }
         let hasNoHolders = queue.entries.isEmpty && search.locks.isEmpty
-        let hasOtherFindings = hasRecords || !search.unmatchedWitnesses.isEmpty
+        let hasOtherFindings = hasRecords || !jobs.isEmpty || !search.unmatchedWitnesses.isEmpty
         if !onlyJobs, !isUndetermined, !(hasNoHolders && hasOtherFindings) { show(queue, search, note: note) }
         // A witness is an empty znode that accompanies a contender. Without that contender, it blocks the lock.
         for witness in search.unmatchedWitnesses where !onlyJobs {

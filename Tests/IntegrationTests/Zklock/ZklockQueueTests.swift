@@ -73,6 +73,15 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func listOfIdleJobsDoesNotSuggestThatNothingWasFound() async throws {
+        try await withZklock { zklock, _, _ in
+            try await zklock.check("run --once-per 1d /jobs/report -- true")
+            let listing = try await zklock.run(["ls", "/jobs"])
+            #expect(listing.output.contains("/jobs/report"))
+            #expect(listing.error == "")
+        }
+    }
+
     @Test func locksAndQueuesAreListed() async throws {
         try await withZklock { zklock, command, configuration in
             let nothing = try await zklock.run(["ls"])
