@@ -108,9 +108,11 @@ import _ZooKeeperMutex
         }
     }
 
-    @Test func finishedItemsAreSentWhileEarlierReleasesHaveNoResponse() async throws {
+    /// Four releases are sent alone and 128 fill a group, so the last of 133 starts a new one.
+    @Test(arguments: [50, 133]) func finishedItemsAreSentWhileEarlierReleasesHaveNoResponse(count: Int) async throws {
+        let items = (0..<count).map { "row-\($0)" }
         try await with { jobs, _, _ in
-            let batch = try await jobs.claim(items, upTo: 50)
+            let batch = try await jobs.claim(items, upTo: count)
             ensemble.stall(.responsesAndEvents, of: jobs.client)
             let releases = items.map { item in Task { await batch.release(item) } }
             try await ensemble.with { other, _ in

@@ -44,11 +44,14 @@ final class GroupCommitDriver: Sendable {
     ) -> Bool {
         let member = Member(write: write, context: Caller(timeout: timeout, owner: owner, handler: handler))
         switch machine.withLock({ $0.add(member) }) {
-        case .sendAlone: send(member, in: session)
+        case .sendAlone:
+            send(member, in: session)
+            return false
+        // This is the previous group, which the write did not fit into.
         case .send(let group): send(group, in: session)
-        case .wait: return true
+        case .wait: break
         }
-        return false
+        return true
     }
 
     /// Sends writes now, in as few transactions as possible.
