@@ -18,6 +18,7 @@ import MetricsTestKit
     func runTakesFewRequests(host: JobHost, instances: Int, limit: Int) async throws {
         let (ensemble, clock) = (InterceptedEnsemble(), ManualJobClock(now: january(5, 0, 30)))
         let (requests, stopWatches) = (Recorder<String>(), Recorder<NodePath>())
+        let bodies = TestSupport.Counter()
         try await ensemble.with { first, firstInterceptor in
             try await ensemble.with { second, secondInterceptor in
                 for interceptor in [firstInterceptor, secondInterceptor] {
@@ -34,8 +35,9 @@ import MetricsTestKit
                     let job = try client.schedule("/jobs/nightly", every: .seconds(3600), options: .init(clock: clock))
                     return Task {
                         try await host.run(job) { _ in
-                            let earlier = stopWatches.all.count
-                            try await waitUntil { stopWatches.all.count > earlier }
+                            // The watch can be older than the body's first step.
+                            bodies.add()
+                            try await waitUntil { stopWatches.all.count >= bodies.value }
                         }
                     }
                 }
