@@ -69,7 +69,7 @@ func ship(_ order: String, token: FencingToken) async throws {}
 func merge(_ first: Int, _ second: Int) async throws {}
 func schedule(token: FencingToken) async throws {}
 func report(_ key: String, _ time: Date) async throws {}
-func report(_ key: String, upTo end: Date) async throws {}
+func processPendingRows(of key: String) async throws {}
 func insertEventUnlessPresent(id: String, payload: String) async throws {}
 func consume(_ shard: Int, token: FencingToken) async throws {}
 func runTheScheduler(token: FencingToken) async throws {}
