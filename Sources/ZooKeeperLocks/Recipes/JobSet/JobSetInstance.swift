@@ -42,7 +42,7 @@ struct JobSetInstance {
     private var gauges: JobSetGauges
     private var queue: JobQueue<NodePath>
     private var members: [NodePath: Member] = [:]
-    /// Resolved when the table has other entries than `members`.
+    /// Identifies the entries of the table that `members` has.
     private var replacement: Promise<Void>?
     private var failedJobs: Set<NodePath> = []
     private var pausedJobs: Set<NodePath> = []
@@ -122,8 +122,9 @@ struct JobSetInstance {
     }
 
     private mutating func applyTable() {
-        if let replacement, replacement.current == nil { return }
         let current = set.table.current
+        // The previous promise is resolved only after the change, and nothing would wake the instance for that.
+        guard current.replacement !== replacement else { return }
         let entries = current.entries ?? [:]
         replacement = current.replacement
         for path in members.keys.filter({ entries[$0] == nil }) {
@@ -142,9 +143,7 @@ struct JobSetInstance {
             member.entry = entry
             member.runner = JobRunner(
                 entry.job, origin: origin, metrics: metrics, startingAt: max(entry.since, startTime))
-            member.runner?.isWanted = { [table = set.table] start in
-                table.entries?[path] != nil && (start ?? .min) <= entry.end
-            }
+            member.runner?.scheduleEnd = { [table = set.table] in table.entries?[path] == nil ? nil : entry.end }
         }
         guard var runner = member.runner.take() else { return nil }
         members[path] = member

@@ -19,6 +19,8 @@ struct JobPolicy: Sendable {
         var control: JobControlRecord?
         /// The start of the schedule; see ``JobTimetable/since``.
         var since: Int64?
+        /// When the application replaced the schedule. No later period of it is reported.
+        var end: Int64 = .max
         /// Whether the instance held the job's lock when it read `record`.
         var holdsLock: Bool = false
         /// The recent pauses, which ``JobPolicy/decide(_:)`` fills in.
@@ -130,17 +132,17 @@ struct JobPolicy: Sendable {
         let due = dueTime(of: period, announced: job.control?.timetable)
         // An instance is active from its start or the job's resumption, for as long as the job is not paused.
         let activeSince = activity.activeSince
-        if activeSince == nil, isStarted || job.isPaused(at: due) { return skip(period, .paused, isStarted: isStarted) }
+        if activeSince == nil, isStarted || job.isPaused(at: due) { return skip(period, .paused, job) }
 
         let isLate = options.maximumLateness.map { .milliseconds(job.now - due) > $0 } ?? false
         let wasMissed = !isStarted && due < (activeSince ?? .max)
         // A period from before this schedule replaced the previous one is neither made up nor reported.
         if wasMissed, job.isBeforeSchedule(period) { return .wait(until: period.end) }
         if wasMissed, !options.makesUpMissedPeriod {
-            if job.isPaused(at: due) { return skip(period, .paused, isStarted: false) }
-            guard job.isAwaited(period) else { return skip(period, .missed, isStarted: false) }
+            if job.isPaused(at: due) { return skip(period, .paused, job) }
+            guard job.isAwaited(period) else { return skip(period, .missed, job) }
         }
-        if isLate { return skip(period, .late, isStarted: isStarted) }
+        if isLate { return skip(period, .late, job) }
         guard let activeSince else { return .awaitResumption(until: period.end) }
 
         // Only a failure delays the next attempt, and a cancellation because an instance was stopping does not count as
@@ -168,11 +170,11 @@ struct JobPolicy: Sendable {
         }
         if let attempted = job.record?.scheduled, attempted >= current.start { return }
         let reason: JobNotice.SkipReason = job.isPaused(at: current.due) ? .paused : .missed
-        report(skipped.skip(current, reason, isStarted: false))
+        report(skipped.skip(current, reason, job))
     }
 
-    private mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, isStarted: Bool) -> Decision {
-        report(skipped.skip(period, reason, isStarted: isStarted))
+    private mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, _ job: Situation) -> Decision {
+        report(skipped.skip(period, reason, job))
         return .wait(until: period.end)
     }
 

@@ -52,7 +52,7 @@ extension JobRunner {
     private mutating func begin(holding lease: Lease) async throws -> (JobLedger.Attempt, JobPeriod)? {
         let current = try await read(holding: lease)
         guard let plan = planAttempt(from: current) else { return nil }
-        guard isWanted(plan.request == nil ? plan.period.start : nil) else { return nil }
+        guard let end = scheduleEnd(), plan.request != nil || plan.period.start <= end else { return nil }
         var state = JobState(control: current.control, history: current.history ?? Stored(), record: current.record)
         // Only an attempt needs the history. The start checks that none of the three znodes has changed since its read.
         if current.history == nil {

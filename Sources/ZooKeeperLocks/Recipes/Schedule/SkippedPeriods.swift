@@ -48,8 +48,8 @@ struct SkippedPeriods: Sendable {
         var start = known
         if let attemptedPeriod { start = max(start, attemptedPeriod) }
         if let since = job.since { start = max(start, since) }
-        let skipped = Dictionary(grouping: periods(after: start, before: current.start)) {
-            period -> JobNotice.SkipReason in
+        let ended = periods(after: start, before: current.start).prefix { $0 <= job.end }
+        let skipped = Dictionary(grouping: ended) { period -> JobNotice.SkipReason in
             job.isPaused(at: timeline.dueTime(of: period)) ? .paused : .missed
         }
         return JobNotice.SkipReason.allCases.compactMap { reason in
@@ -89,7 +89,9 @@ struct SkippedPeriods: Sendable {
     // MARK: The current period
 
     /// Records that the period gets no further attempt, and returns a notice unless it has been reported.
-    mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, isStarted: Bool) -> JobNotice? {
+    mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, _ job: JobPolicy.Situation) -> JobNotice? {
+        guard period.start <= job.end else { return nil }
+        let isStarted = job.record?.scheduled == period.start
         if !isAccountedFor(period) {
             accountedThrough = period.start
         } else if !isStarted {

@@ -209,6 +209,25 @@ import ServiceLifecycle
         #expect(fleet.starts.all == runs.map { Run("a", january(5, $0)) })
     }
 
+    /// The run for 1:00 lasts until 6:30, so the periods that begin before the change are missed.
+    @Test(arguments: [(1, 0), (3, 2)], [nil, Duration.seconds(60)])
+    func periodsAfterAChangeAreNotReportedForTheOldSchedule(change: (hour: Int, missed: Int), lateness: Duration?)
+        async throws
+    {
+        let instance = try await fleet.start(["a": hourly], .init(maximumLateness: lateness)) {
+            [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 6, 30))
+        }
+        try await fleet.clock.advance(to: january(5, change.hour, 10))
+        try instance.set.setSchedules(["a": .daily(hour: 8, in: .gmt)])
+        try await fleet.clock.advance(to: january(5, 9))
+        try await instance.stop()
+        #expect(fleet.starts.all == [1, 8].map { Run("a", january(5, $0)) })
+        let problems = await fleet.problems
+        #expect(problems.count == min(change.missed, 1), "\(problems)")
+        #expect(problems.allSatisfy { $0.contains("periods\": \(change.missed)") }, "\(problems)")
+    }
+
     @Test func keyThatIsRemovedWhileItsLockIsRequestedDoesNotRun() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             let set = try client.jobSet("/reports", options: .init(clock: fleet.clock))
