@@ -26,7 +26,8 @@ extension KitContender {
     /// Times the delay from a period's start until a set's last job runs. An earlier period creates their records.
     static func startJobSet(_ request: Request, _ client: ZooKeeperClient) async throws -> Duration {
         let pause: Double = 0.5 + Double(request.count) / 1000
-        let dates: [Date] = [Date() + pause, Date() + 2 * pause]
+        // The first period takes longer than a later one, and must have ended before that begins.
+        let dates: [Date] = [Date() + pause, Date() + 4 * pause]
         let schedule = JobSchedule.dates { _ in dates }
         let set = try client.jobSet(request.path)
         try set.setSchedules(Dictionary(uniqueKeysWithValues: (0..<request.count).map { ("job-\($0)", schedule) }))
