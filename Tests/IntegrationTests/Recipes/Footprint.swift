@@ -132,7 +132,9 @@ struct Footprint: Sendable {
         change("shards", records: []) { client, acl in
             let starts = Counter()
             let instance = Task {
-                try await client.shards(path, count: 3, options: .init(acl: acl)).run { _, _ in
+                var shards = try client.shards(path, count: 3, options: .init(acl: acl))
+                shards.cleanupLimit = .seconds(600)
+                try await shards.run { _, _ in
                     starts.add()
                     _ = await Promise<Void>().valueUnlessCancelled()
                 }

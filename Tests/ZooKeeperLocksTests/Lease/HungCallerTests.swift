@@ -89,7 +89,7 @@ private actor Instance {
                 if case .get(let path, _) = request, path.name == JobHistory.nodeName, conflicts.value > 0,
                     reads.add() == 2
                 {
-                    instance.executor.allow(0)
+                    return .pause
                 }
                 guard case .commit(let operations) = request, case .set(let path, _, _)? = operations.first else {
                     return .forward
@@ -99,6 +99,10 @@ private actor Instance {
             }
             let call = Task { try await instance.call(.job, on: client) {} }
             defer { call.cancel() }
+            try await waitUntil { !interceptor.held.isEmpty }
+            await instance.executor.drain()
+            instance.executor.allow(0)
+            interceptor.resume()
             try await waitUntil { instance.executor.isHung }
             try await expectNoContenders(of: client, "the second start keeps the lock")
         }

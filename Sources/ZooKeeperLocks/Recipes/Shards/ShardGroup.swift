@@ -73,6 +73,8 @@ public struct ShardGroup: Sendable {
     var patience: Duration = .milliseconds(500)
     /// How long a member waits for a shard before that counts as blocked. The session of a dead owner ends earlier.
     var overdueTime: Duration
+    /// How long an instance that has stopped spends on deleting an unused assignment.
+    package var cleanupLimit: Duration = .seconds(1)
 
     /// What each of a shard's two ephemeral znodes adds to the group's path, in the session's limit.
     private static let contenderNameLength: Int = 66

@@ -6,8 +6,6 @@ import _ZooKeeperMutex
 struct ShardMember {
     typealias Work = @Sendable (_ shard: Int, Lease) async throws -> Void
 
-    /// How long an instance that has stopped spends on deleting an unused assignment.
-    private static let cleanupLimit: Duration = .seconds(1)
     private static let retryPause: Duration = .milliseconds(200)
     /// The longest pause for each member before an update. All members react to a change, and only one write succeeds.
     private static let pausePerMember: Duration = .milliseconds(2)
@@ -202,8 +200,8 @@ struct ShardMember {
         await membership.take()?.release()
         guard name != nil, client.state == .connected else { return }
         // The calling task may be cancelled.
-        await Task { [store] in
-            try? await ZooKeeperClient.withDeadline(.now + Self.cleanupLimit) { () async throws(ZooKeeperError) in
+        await Task { [store, group] in
+            try? await ZooKeeperClient.withDeadline(.now + group.cleanupLimit) { () async throws(ZooKeeperError) in
                 try await store.deleteIfUnused()
             }
         }.value

@@ -24,7 +24,7 @@ import MetricsTestKit
 
     @Test func joinsAndDeparturesMoveOnlyOneShareAndLeaveNothing() async throws {
         try await ShardFleet.with(shards: 24) { fleet in
-            let first = try await fleet.start("a")
+            let first = try await fleet.start("a") { $0.cleanupLimit = .seconds(600) }
             try await fleet.waitForEvenShares(of: "a")
             let second = try await fleet.start("b")
             try await fleet.waitForEvenShares(of: "a", "b")
@@ -100,7 +100,12 @@ import MetricsTestKit
             try await fleet.waitForEvenShares(of: "a", "hung")
             hangs.resolve(())
             try await fleet.start("b") { $0.overdueTime = .milliseconds(100) }
-            try await fleet.waitForEvenShares(of: "a", "b", shards: 6)
+            // Each usually ends with 3. If `a` is slow enough to count as blocked, `hung` can get one of their shards.
+            try await waitUntil {
+                let owners = fleet.owners.values
+                let shares = ["a", "b"].map { name in owners.count { $0 == name } }
+                return shares.allSatisfy { (2...3).contains($0) }
+            }
         }
     }
 
