@@ -108,7 +108,7 @@ def _znodes(operation: str) -> Row:
     def request(count: int) -> Message:
         return {"workload": "znodes", "operation": operation, "count": count, "tasks": TASKS}
 
-    return Row(f"client-{operation}", f"Client: {operation}", "znode", (1_000, 10_000), request, (RAW_C, "curator"))
+    return Row(f"client-{operation}", f"Client: {operation}", "znode", (1_000, 10_000), request, ("earlier", RAW_C, "curator"))
 
 
 def _command(operation: str, title: str) -> Row:
