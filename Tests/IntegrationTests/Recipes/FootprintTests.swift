@@ -30,38 +30,57 @@ import ZooKeeperTestKit
             })
     }
 
+    /// A chroot whose calls have ended, and the znodes that it must have once the server has deleted its empty containers.
+    private struct Remains: Sendable {
+        var name: String
+        var configuration: ZooKeeperClient.Configuration
+        var expected: Set<String>
+        var ignored: Set<String>
+    }
+
     /// Gives each case its own chroot, with an open and a private ACL.
     private func check(_ cases: [(footprint: Footprint, sessions: [Footprint.Outcome])]) async throws {
         var settings = TestServer.Configuration()
-        settings.containerCheckInterval = .milliseconds(50)
+        // A call fails if its new path is deleted ten times before it can use it, so this must exceed many round trips.
+        settings.containerCheckInterval = .seconds(2)
         settings.jvmOptions = ["-Dznode.container.maxPerMinute=1000000"]
         settings.additionalSettings["maxSessionTimeout"] = "600000"
         try await TestServer.with(settings) { server in
-            try await withThrowingTaskGroup(of: Void.self) { group in
+            let all = try await withThrowingTaskGroup(of: [Remains].self) { group in
+                var all: [Remains] = []
                 for (index, (footprint, sessions)) in cases.enumerated() {
-                    if index >= 4 { try await group.next() }
+                    if index >= 4 { all += try await group.next() ?? [] }
                     group.addTask {
-                        for isPrivate in [false, true] {
-                            try await check(footprint, sessions, isPrivate, under: "/\(index)-\(isPrivate)", server)
-                        }
+                        let open = try await run(footprint, sessions, false, under: "/\(index)-open", server)
+                        return [open, try await run(footprint, sessions, true, under: "/\(index)-private", server)]
                     }
                 }
-                try await group.waitForAll()
+                return try await group.reduce(all, +)
             }
+            #expect(all.count == 2 * cases.count)
+            try await ZooKeeperClient.with(Self.configuration(server.connectString)) {
+                try await waitForContainerRemoval($0)
+            }
+            for remains in all { try await check(remains) }
         }
     }
 
-    private func check(
-        _ footprint: Footprint, _ sessions: [Footprint.Outcome], _ isPrivate: Bool, under root: String,
-        _ server: TestServer
-    ) async throws {
-        let name = "\(footprint.name), \(isPrivate ? "private" : "open"), \(Set(sessions))"
-        try await ZooKeeperClient.with(.quiet(server.connectString)) { _ = try await $0.create(root) }
-        var configuration = ZooKeeperClient.Configuration.quiet(
-            server.connectString + root, sessionTimeout: .seconds(600))
+    private static func configuration(_ servers: String) -> ZooKeeperClient.Configuration {
+        var configuration = ZooKeeperClient.Configuration.quiet(servers, sessionTimeout: .seconds(600))
         configuration.credentials = [.digest(user: "shop", password: "test")]
         configuration.requestTimeout = .seconds(120)
-        try await ZooKeeperClient.with(configuration) { [configuration] reader in
+        return configuration
+    }
+
+    /// Runs the sessions in turn, and checks that none writes outside the recipe's path.
+    private func run(
+        _ footprint: Footprint, _ sessions: [Footprint.Outcome], _ isPrivate: Bool, under root: String,
+        _ server: TestServer
+    ) async throws -> Remains {
+        let name = "\(footprint.name), \(isPrivate ? "private" : "open"), \(Set(sessions))"
+        try await ZooKeeperClient.with(.quiet(server.connectString)) { _ = try await $0.create(root) }
+        let configuration = Self.configuration(server.connectString + root)
+        return try await ZooKeeperClient.with(configuration) { reader in
             for path in Self.prepared { try await reader.create(path, data: path.hasSuffix("settings") ? [1] : []) }
             let before = try await tree(reader)
             @Sendable func expectNoWriteOutside(_ stage: String) async throws {
@@ -90,17 +109,22 @@ import ZooKeeperTestKit
             let outcome = try #require(sessions.last)
             let needsRemoval = footprint.startsResult && outcome == .loss
             if needsRemoval { try await reader.removeRunOnceResults(under: Self.path, olderThan: .zero) }
-            try await waitForContainerRemoval(reader)
             let recordsOfFailure = [.error, .loss].contains(outcome) ? footprint.recordsOfFailure : nil
             let records = needsRemoval ? [] : (recordsOfFailure ?? footprint.records).map { Self.path + $0 }
             let abandonedKeys = outcome == .loss ? footprint.keys.map { Self.path + $0 } : []
-            let remaining = try await tree(reader).keys.filter { before[$0] == nil && !abandonedKeys.contains($0) }
-                .filter { !Self.isAnchor($0) }
-                // A reservation has a random name.
-                .map { $0.hasSuffix("-permits-1-0000000000") ? Self.path + "/reserve" : $0 }
-            let expected = Set(records.isEmpty ? [] : [Self.ancestor, Self.path] + records)
-            #expect(remaining.sorted() == expected.sorted(), "\(name)")
+            return Remains(
+                name: name, configuration: configuration,
+                expected: Set(records.isEmpty ? [] : [Self.ancestor, Self.path] + records),
+                ignored: Set(before.keys).union(abandonedKeys))
         }
+    }
+
+    private func check(_ remains: Remains) async throws {
+        let paths = try await ZooKeeperClient.with(remains.configuration) { try await tree($0).keys }
+        let remaining = paths.filter { !remains.ignored.contains($0) && !Self.isAnchor($0) }
+            // A reservation has a random name.
+            .map { $0.hasSuffix("-permits-1-0000000000") ? Self.path + "/reserve" : $0 }
+        #expect(remaining.sorted() == remains.expected.sorted(), "\(remains.name)")
     }
 
     private static func isAnchor(_ path: String) -> Bool { ChildName(String(path.dropFirst())) == .anchor }
