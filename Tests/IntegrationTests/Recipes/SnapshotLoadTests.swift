@@ -15,7 +15,7 @@ import ZooKeeperTestKit
 
     private enum Recipe: String, CaseIterable {
         case lock, turns, readWrite, semaphore, multiLock, key, keys, stripes, election, job, result, failedResult,
-            batch
+            batch, resultStore, shards, jobSet
 
         func paths(under root: String) -> [String] { self == .multiLock ? [root + "/a", root + "/b"] : [root + "/a"] }
 
@@ -23,7 +23,7 @@ import ZooKeeperTestKit
         func pause() async throws { try await Task.sleep(for: .milliseconds(Int.random(in: 0..<400))) }
 
         func use(under root: String, acl: [ACL], _ client: ZooKeeperClient, bodies: Counter) async throws {
-            func work() async throws {
+            @Sendable func work() async throws {
                 bodies.add()
                 try await pause()
             }
@@ -75,6 +75,27 @@ import ZooKeeperTestKit
                 let batch = try await client.batchClaim(path, options: claim).claim([key, "c"], upTo: 2)
                 try await work()
                 await batch.release(cleanly: .random())
+            case .resultStore:
+                let store = try client.resultStore(path, timeToLive: .milliseconds(200))
+                try await store.runOnce(key, options: once).run { _ in try await work() }
+            case .shards:
+                // The last instance to leave deletes the plan, and the next one creates it again.
+                let shards = try client.shards(path, count: 2, options: .init(acl: acl))
+                try await withThrowingTaskGroup(of: Void.self) { group in
+                    group.addTask {
+                        try await shards.run { _, _ in
+                            bodies.add()
+                            _ = await Promise<Void>().valueUnlessCancelled()
+                        }
+                    }
+                    for _ in 0..<3 { try await pause() }
+                    group.cancelAll()
+                    try await group.waitForAll()
+                }
+            case .jobSet:
+                let set = try client.jobSet(path, options: job)
+                try set.setSchedules(["0": .every(.seconds(1)), "1": .every(.seconds(1))])
+                try await set.run { _, _, _ in try await work() }
             }
         }
     }
