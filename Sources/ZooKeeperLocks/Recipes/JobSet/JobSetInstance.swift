@@ -140,16 +140,24 @@ struct JobSetInstance {
         guard var member = members[path], let wanted = member.wanted else { return nil }
         if member.needsNewRunner {
             let entry = member.overtaken.take() ?? wanted
+            member.runner = makeRunner(for: entry, replacing: member.entry)
             member.entry = entry
-            member.runner = JobRunner(
-                entry.job, origin: origin, metrics: metrics, startingAt: max(entry.since, startTime))
-            member.runner?.scheduleEnd = { [table = set.table] in table.entries?[path] == nil ? nil : entry.end }
         }
         guard var runner = member.runner.take() else { return nil }
         members[path] = member
         // At most 100 jobs are polled in a second.
         runner.pollingInterval = max(JobRunner.minimumPollingInterval, Int64(members.count) * 10)
         return JobSetStep(runner: runner, key: wanted.key, body: step == .attempt ? body : nil, inbox: inbox)
+    }
+
+    private func makeRunner(for entry: JobTable.Entry, replacing previous: JobTable.Entry?) -> JobRunner {
+        var runner = JobRunner(entry.job, origin: origin, metrics: metrics, startingAt: max(entry.since, startTime))
+        runner.scheduleEnd = { [table = set.table] in table.entries?[entry.job.path] == nil ? nil : entry.end }
+        if let previous {
+            let end = min(previous.end, entry.since)
+            runner.policy.takeOver(at: max(end, startTime))
+        }
+        return runner
     }
 
     private mutating func handle(_ event: JobSetInbox.Event) {

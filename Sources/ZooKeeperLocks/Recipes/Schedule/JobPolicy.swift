@@ -212,6 +212,9 @@ struct JobPolicy: Sendable {
     /// See ``JobActivity/beginRead(at:)``.
     mutating func beginRead(at now: Int64) { activity.beginRead(at: now) }
 
+    /// See ``SkippedPeriods/takeOver(at:)``.
+    mutating func takeOver(at time: Int64) { skipped.takeOver(at: time) }
+
     /// Stops this instance from making attempts until its clock is corrected or its next period is due.
     mutating func recordWrongClock(at now: Int64) {
         clockIsWrongUntil = timeline.position(at: now).next.map(timeline.dueTime) ?? now + Milliseconds.hour

@@ -24,6 +24,9 @@ struct SkippedPeriods: Sendable {
 
     mutating func correctClock(by correction: Int64) { startTime += correction }
 
+    /// Takes over from a predecessor that has accounted for exactly the periods up to `time`, whatever it has published.
+    mutating func takeOver(at time: Int64) { accountedThrough = timeline.position(at: time).reached }
+
     // MARK: Earlier periods
 
     /// Returns the notices for the periods that have ended without an attempt.

@@ -228,6 +228,28 @@ import ServiceLifecycle
         #expect(problems.allSatisfy { $0.contains("periods\": \(change.missed)") }, "\(problems)")
     }
 
+    /// The run for 1:00 lasts until 6:30. The periods from 2:00 to 5:00 are missed, and that of 6:00 may be too late.
+    @Test(arguments: [(2, 2), (1, 5), (3, 4), (3, 6)], [nil, Duration.seconds(60)])
+    func keyThatReturnsDuringARunReportsEachPeriodOnce(hours: (removal: Int, return: Int), lateness: Duration?)
+        async throws
+    {
+        let instance = try await fleet.start(["a": hourly], .init(maximumLateness: lateness)) {
+            [clock = fleet.clock] _ in
+            try await clock.sleep(until: january(5, 6, 30))
+        }
+        try await fleet.clock.advance(to: january(5, hours.removal, 10))
+        try instance.set.setSchedules([:])
+        try await fleet.clock.advance(to: january(5, hours.return, 20))
+        try instance.set.setSchedules(["a": hourly])
+        try await fleet.clock.advance(to: january(5, 7))
+        try await instance.stop()
+        let runs = lateness == nil ? [1, 6, 7] : [1, 7]
+        #expect(fleet.starts.all == runs.map { Run("a", january(5, $0)) })
+        let problems = await fleet.problems
+        let counts = problems.compactMap { $0.firstMatch(of: /periods": (\d+)/).flatMap { Int($0.1) } }
+        #expect(counts.reduce(0, +) == 7 - runs.count, "\(problems)")
+    }
+
     @Test func keyThatIsRemovedWhileItsLockIsRequestedDoesNotRun() async throws {
         try await InterceptedEnsemble().with { client, interceptor in
             let set = try client.jobSet("/reports", options: .init(clock: fleet.clock))
