@@ -1,4 +1,5 @@
 import ZooKeeper
+import _ZooKeeperMutex
 
 /// Keeps a claim in the client until its session has room for the requests and znodes of some items.
 ///
