@@ -25,7 +25,8 @@ extension ZooKeeperClient {
         _ acl: [ACL], of path: NodePath, version: Int32? = nil
     ) async throws(ZooKeeperError) {
         // Adopting a znode after the write needs permissions that the new ACL may not grant this client.
-        let keepsAccess = acl.contains { $0.includesEveryCaller && $0.permissions.isSuperset(of: [.create, .delete]) }
+        let needed: ACL.Permissions = [.read, .create, .delete]
+        let keepsAccess = acl.contains { $0.includesEveryCaller && $0.permissions.isSuperset(of: needed) }
         guard !keepsAccess else {
             _ = try await overwrite(.setACL(path, acl: acl, version: version))
             return

@@ -82,6 +82,23 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test(arguments: [false, true]) func setACLKeepsItsZnodeWithAnyPermissions(existsNeedsRead: Bool) async throws {
+        let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
+        try await ensemble.with { client in
+            let all = 1...ACL.Permissions.all.rawValue
+            try await client.create("/shop")
+            for bits in all {
+                let lock = try client.lock("/shop/\(bits)/stock")
+                try await lock.withLock { _ in
+                    let acl = ACL(.init(rawValue: bits), scheme: "world", id: "anyone")
+                    try await client.setACL([acl], of: "/shop/\(bits)")
+                }
+            }
+            for _ in 0..<4 { await ensemble.deleteEmptyContainers() }
+            #expect(try await Set(client.children("/shop")) == Set(all.map { "\($0)" }))
+        }
+    }
+
     @Test func containerWithoutDataCanStillBeKept() async throws {
         try await withLogin { client in
             try await client.lock("/cart").withLock { _ in
