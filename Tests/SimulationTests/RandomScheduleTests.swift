@@ -104,6 +104,14 @@ extension SimulationTests {
             }
         }
 
+        /// In this schedule, a waiter shares the watch that a probe of its session is about to set.
+        @Test func watchThatIsSharedWithAProbeGetsItsResponse() async {
+            let seed: UInt64 = 1_799_568_706_000_064
+            let summary = await ScheduleRunner { Profile.manyPermits.setting(seed: $0) }.run(seed..<seed + 1)
+            #expect(summary.probes > 0 && summary.watchesJoined > 0)
+            #expect(summary.failures.isEmpty)
+        }
+
         @Test func sameSeedProducesSameTrace() async {
             let runner = ScheduleRunner { Profile.storm.setting(seed: $0) }
             let first = await runner.trace(seed: 3)

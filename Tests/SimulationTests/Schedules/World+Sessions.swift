@@ -288,6 +288,9 @@ extension World {
         }
         completeTouchRead(request, result.mapError { RequestFailure($0.code) }, number)
         completeProbeRequest(request, result.mapError { RequestFailure($0.code) })
+        if case .probe = request.sender {
+            completeSharedWatches(of: request.request, result.map { _ in }.mapError { RequestFailure($0.code) }, number)
+        }
         completeTurnListing(request, result.mapError { RequestFailure($0.code) })
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {
