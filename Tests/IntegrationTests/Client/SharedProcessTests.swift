@@ -14,36 +14,41 @@ import ZooKeeperTestKit
     @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer slows Swift code more than the C client"))
     func clientWithManyWatchesDoesNotDelayOtherClients() async {
         await #expect(processExitsWith: .success) {
-            try await TestServer.withLongSessions { server, configuration in
-                try await TestServer.with { idleServer in
-                    let many = try await ZooKeeperClient.connect(configuration)
-                    let other = try await ZooKeeperClient.connect(.quiet(idleServer.connectString))
-                    let session = many.sessionID
-                    let beforeWatches = OwnProcess.cpuTime
-                    let watches = try await SharedProcessTests.watches(of: many, count: 60_000)
-                    let costOfWatches = OwnProcess.cpuTime - beforeWatches
-                    let (reads, states) = (Recorder<Duration>(), many.states)
-                    let reader = Task {
-                        while !Task.isCancelled {
-                            let start = OwnProcess.cpuTime
-                            _ = try? await other.exists(.root)
-                            reads.append(OwnProcess.cpuTime - start)
-                        }
+            // An error that the closure throws would only show as a signal.
+            do { try await SharedProcessTests.measureDelayFromManyWatches() } catch { Issue.record(error) }
+        }
+    }
+
+    private static func measureDelayFromManyWatches() async throws {
+        try await TestServer.withLongSessions { server, configuration in
+            try await TestServer.with { idleServer in
+                let many = try await ZooKeeperClient.connect(configuration)
+                let other = try await ZooKeeperClient.connect(.quiet(idleServer.connectString))
+                let session = many.sessionID
+                let beforeWatches = OwnProcess.cpuTime
+                let watches = try await SharedProcessTests.watches(of: many, count: 60_000)
+                let costOfWatches = OwnProcess.cpuTime - beforeWatches
+                let (reads, states) = (Recorder<Duration>(), many.states)
+                let reader = Task {
+                    while !Task.isCancelled {
+                        let start = OwnProcess.cpuTime
+                        _ = try? await other.exists(.root)
+                        reads.append(OwnProcess.cpuTime - start)
                     }
-                    try await server.restart()
-                    _ = await first(of: states) { $0 == .suspended }
-                    _ = await first(of: states) { $0 == .connected }
-                    try await many.create(watches[0].path)
-                    #expect(try await watches[0].event().kind == .created)
-                    reader.cancel()
-                    await reader.value
-                    let slowest = try #require(reads.all.max())
-                    // The ratio is about 1/20 at most, and above 1/2 if every watch has its own ID.
-                    #expect(slowest < costOfWatches / 5, "one read took \(slowest), and all watches \(costOfWatches)")
-                    #expect(many.sessionID == session)
-                    await many.close()
-                    await other.close()
                 }
+                try await server.restart()
+                _ = await first(of: states) { $0 == .suspended }
+                _ = await first(of: states) { $0 == .connected }
+                try await many.create(watches[0].path)
+                #expect(try await watches[0].event().kind == .created)
+                reader.cancel()
+                await reader.value
+                let slowest = try #require(reads.all.max())
+                // The ratio is about 1/20 at most, and above 1/2 if every watch has its own ID.
+                #expect(slowest < costOfWatches / 5, "one read took \(slowest), and all watches \(costOfWatches)")
+                #expect(many.sessionID == session)
+                await many.close()
+                await other.close()
             }
         }
     }
