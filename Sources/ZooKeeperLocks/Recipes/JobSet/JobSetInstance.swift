@@ -140,7 +140,7 @@ struct JobSetInstance {
         guard var member = members[path], let wanted = member.wanted else { return nil }
         if member.needsNewRunner {
             let entry = member.overtaken.take() ?? wanted
-            member.runner = makeRunner(for: entry, replacing: member.entry)
+            member.runner = makeRunner(for: entry, isReplacement: member.entry != nil)
             member.entry = entry
         }
         guard var runner = member.runner.take() else { return nil }
@@ -150,13 +150,12 @@ struct JobSetInstance {
         return JobSetStep(runner: runner, key: wanted.key, body: step == .attempt ? body : nil, inbox: inbox)
     }
 
-    private func makeRunner(for entry: JobTable.Entry, replacing previous: JobTable.Entry?) -> JobRunner {
-        var runner = JobRunner(entry.job, origin: origin, metrics: metrics, startingAt: max(entry.since, startTime))
+    private func makeRunner(for entry: JobTable.Entry, isReplacement: Bool) -> JobRunner {
+        let start = max(entry.since, startTime)
+        var runner = JobRunner(entry.job, origin: origin, metrics: metrics, startingAt: start)
         runner.scheduleEnd = { [table = set.table] in table.entries?[entry.job.path] == nil ? nil : entry.end }
-        if let previous {
-            let end = min(previous.end, entry.since)
-            runner.policy.takeOver(at: max(end, startTime))
-        }
+        // Each schedule reports only the periods between its own start and end.
+        if isReplacement { runner.policy.takeOver(at: start) }
         return runner
     }
 

@@ -24,7 +24,7 @@ struct SkippedPeriods: Sendable {
 
     mutating func correctClock(by correction: Int64) { startTime += correction }
 
-    /// Takes over from a predecessor that has accounted for exactly the periods up to `time`, whatever it has published.
+    /// Leaves exactly the periods up to `time` to a predecessor, whatever that has published.
     mutating func takeOver(at time: Int64) { accountedThrough = timeline.position(at: time).reached }
 
     // MARK: Earlier periods

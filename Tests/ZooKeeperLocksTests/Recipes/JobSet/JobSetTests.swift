@@ -228,9 +228,10 @@ import ServiceLifecycle
         #expect(problems.allSatisfy { $0.contains("periods\": \(change.missed)") }, "\(problems)")
     }
 
-    /// The run for 1:00 lasts until 6:30. The periods from 2:00 to 5:00 are missed, and that of 6:00 may be too late.
+    /// The run for 1:00 lasts until 6:30. The periods from 2:00 to 5:00 are missed, and that of 6:00 may be too late,
+    /// but none counts while the key is removed.
     @Test(arguments: [(2, 2), (1, 5), (3, 4), (3, 6)], [nil, Duration.seconds(60)])
-    func keyThatReturnsDuringARunReportsEachPeriodOnce(hours: (removal: Int, return: Int), lateness: Duration?)
+    func keyThatReturnsDuringARunReportsItsOwnPeriodsOnce(hours: (removal: Int, return: Int), lateness: Duration?)
         async throws
     {
         let instance = try await fleet.start(["a": hourly], .init(maximumLateness: lateness)) {
@@ -247,7 +248,8 @@ import ServiceLifecycle
         #expect(fleet.starts.all == runs.map { Run("a", january(5, $0)) })
         let problems = await fleet.problems
         let counts = problems.compactMap { $0.firstMatch(of: /periods": (\d+)/).flatMap { Int($0.1) } }
-        #expect(counts.reduce(0, +) == 7 - runs.count, "\(problems)")
+        let skipped = (2...6).filter { !runs.contains($0) && ($0 <= hours.removal || $0 > hours.return) }
+        #expect(counts.reduce(0, +) == skipped.count, "\(problems)")
     }
 
     @Test func keyThatIsRemovedWhileItsLockIsRequestedDoesNotRun() async throws {
