@@ -32,14 +32,26 @@ extension ZooKeeperClient {
                 case .missing: continue
                 case .application: throw error
                 case .recipe(let znode) where znode.isAdopted(as: mode): throw error
-                case .recipe(let znode) where znode.mayBeApplications:
-                    if mode == .persistent, try await !keep(path) { continue }
-                    throw error
+                case .recipe(let znode) where znode.mayBeApplications: break
                 case .recipe(let znode):
-                    if let stat = try await adopt(znode, data: data, mode: mode, acl: acl) { return (path, stat) }
+                    do throws(ZooKeeperError) {
+                        guard let stat = try await adopt(znode, data: data, mode: mode, acl: acl) else { continue }
+                        return (path, stat)
+                    } catch let denial where denial.code == .notAuthorized && data.isEmpty {
+                        // A lock needs no `write` permission. With nothing to store, the znode can keep its mark.
+                        guard try await needsNoChange(of: path, to: acl) else { throw denial }
+                    }
                 }
+                if mode == .persistent, try await !keep(path) { continue }
+                throw error
             }
         }
+    }
+
+    /// Returns whether an adoption with `acl` would leave the znode's ACL as it is.
+    private func needsNoChange(of path: NodePath, to acl: [ACL]) async throws(ZooKeeperError) -> Bool {
+        guard acl != .sharedOpen else { return true }
+        return try await acl.mayBe(self.acl(of: path).acl)
     }
 
     /// Reads who has created a znode. Its data can be large, so that is read only if its `Stat` leaves any doubt.

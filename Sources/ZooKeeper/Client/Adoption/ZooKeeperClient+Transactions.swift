@@ -73,7 +73,7 @@ extension ZooKeeperClient {
             return try await direct.delete(path, version: version)
         } catch  where error.code == .notEmpty {
             let keeperIndex = 0
-            let notEmpty = error
+            var notEmpty = error
             let both = Transaction([
                 .delete(KeeperChild.path(under: path), version: nil), .delete(path, version: version),
             ])
@@ -81,7 +81,13 @@ extension ZooKeeperClient {
                 guard try await hasKeeper(path) else { throw notEmpty }
                 try await direct.commit(both)
             } catch {
-                if error.failedOperation == keeperIndex { throw notEmpty }
+                if error.failedOperation == keeperIndex {
+                    guard error.code == .notAuthorized else { throw notEmpty }
+                    notEmpty.detail =
+                        "a lock has created this znode, and its child \(KeeperChild.name) keeps it; grant the permission "
+                        + "'delete' on the znode itself, and try again"
+                    throw notEmpty
+                }
                 var error = error
                 error.operation = notEmpty.operation
                 error.path = path

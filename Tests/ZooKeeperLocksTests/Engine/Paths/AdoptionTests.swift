@@ -99,6 +99,38 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test(arguments: [CreateMode.persistent, .container], [false, true])
+    func ensureExistsNeedsOnlyThePermissionsOfTheLock(mode: CreateMode, passesACL: Bool) async throws {
+        try await withLogin { client in
+            let acl: [ACL] = [.digest([.read, .create, .delete], user: "shop", password: "secret")]
+            try await client.lock("/cart", options: .init(acl: acl)).withLock { _ in }
+            // Neither data nor another ACL can be stored, however often that is tried.
+            for _ in 0..<2 {
+                let ofData = await #expect(throws: ZooKeeperError.self) {
+                    try await client.create("/cart", data: [7], mode: mode)
+                }
+                let ofACL = await #expect(throws: ZooKeeperError.self) {
+                    try await client.ensureExists("/cart", mode: mode, acl: shop)
+                }
+                #expect(ofData?.code == .notAuthorized && ofACL?.code == .notAuthorized)
+            }
+            try await client.ensureExists("/cart", mode: mode, acl: passesACL ? acl : [.open])
+            await cleanUp()
+            #expect(try await (client.exists("/cart") != nil) == (mode == .persistent))
+        }
+    }
+
+    @Test func deleteThatMayNotDeleteTheKeeperNamesThePermission() async throws {
+        try await withLogin { client in
+            try await client.lock("/cart").withLock { _ in }
+            try await client.setACL([ACL([.read, .admin], scheme: "world", id: "anyone")], of: "/cart")
+            let error = await #expect(throws: ZooKeeperError.self) { try await client.delete("/cart") }
+            #expect(error?.code == .notEmpty && error?.detail.contains("'delete'") == true)
+            try await client.setACL([.open], of: "/cart")
+            try await client.delete("/cart")
+        }
+    }
+
     @Test func containerWithoutDataCanStillBeKept() async throws {
         try await withLogin { client in
             try await client.lock("/cart").withLock { _ in
