@@ -48,7 +48,8 @@ import ZooKeeperTestKit
                 } else {
                     try await once.invalidate()
                 }
-                _ = try await once.value { _ in [2] }
+                // A new client repeats the first one's writes, so only the fence can reject the delayed transaction.
+                try await ensemble.with { other, _ in _ = try await other.runOnce(once.path).value { _ in [2] } }
                 interceptor.resume()
                 #expect((try? await removal.value) == (isRecreated ? nil : 0))
                 try await slow.sync(.root)
