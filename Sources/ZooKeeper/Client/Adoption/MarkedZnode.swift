@@ -6,12 +6,17 @@
 ///
 /// | Write | Where the rule is applied |
 /// |---|---|
-/// | Creating a znode | `ZooKeeperClient+Adoption.swift` |
+/// | Creating a znode | `ZooKeeperClient+Creation.swift` |
 /// | Replacing its data or ACL | `ZooKeeperClient+Overwriting.swift` |
 /// | Creating or deleting it in a transaction, and deleting it | ``AdaptedTransaction`` |
 ///
 /// The recipes' own writes bypass the rule; see ``DirectWrites``.
 struct MarkedZnode: Sendable {
+    /// The detail of an error if the servers deny an adoption.
+    static let missingPermission: String =
+        "a lock has created this znode, so the servers delete it with its data and ACL once it is empty; grant the "
+        + "permissions 'create', 'delete' and 'write' on it, and 'admin' to change its ACL, or use another znode"
+
     let path: NodePath
     let data: [UInt8]
     let stat: Stat
@@ -33,11 +38,8 @@ struct MarkedZnode: Sendable {
     /// Returns whether an earlier call has adopted the znode as a container, which gives it no keeper.
     func isAdopted(as mode: CreateMode) -> Bool { mode == .container && stat.aversion != 0 }
 
-    /// Returns the data after an adoption. A container without data keeps its mark, so that a later call can keep it.
-    func data(afterStoring newData: [UInt8], mode: CreateMode) -> [UInt8] {
-        let staysMarked = storesSettings || (mode == .container && newData.isEmpty)
-        return staysMarked ? data : newData
-    }
+    /// Returns the data after an adoption.
+    func data(afterStoring newData: [UInt8]) -> [UInt8] { storesSettings ? data : newData }
 
     /// Returns why a create with these arguments cannot have its usual effect, or `nil` if it can.
     func obstacle(toStoring newData: [UInt8], mode: CreateMode) -> String? {
@@ -53,7 +55,7 @@ struct MarkedZnode: Sendable {
     func adoption(storing newData: [UInt8], mode: CreateMode) -> [Transaction.Operation] {
         // The holders of a busy lock change the version faster than a distant client can read it.
         let version = PathMark.recordsHolder(data) ? nil : stat.version
-        let write = Transaction.Operation.set(path, data: data(afterStoring: newData, mode: mode), version: version)
+        let write = Transaction.Operation.set(path, data: data(afterStoring: newData), version: version)
         return (mode == .persistent ? KeeperChild.creation(under: path) : []) + [write]
     }
 }

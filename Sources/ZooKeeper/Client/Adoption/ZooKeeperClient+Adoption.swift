@@ -1,4 +1,4 @@
-/// Creates a znode, or *adopts* it for the application if a lock has created it first; see ``MarkedZnode``. The *mark*
+/// The steps that *adopt* a znode for the application if a lock has created it first; see ``MarkedZnode``. The *mark*
 /// is the data that identifies a lock's znode, and a *keeper* is a child that keeps the servers from deleting it.
 extension ZooKeeperClient {
     enum Origin {
@@ -6,52 +6,6 @@ extension ZooKeeperClient {
         /// An application has created or adopted the znode, or this client may not read it.
         case application
         case recipe(MarkedZnode)
-    }
-
-    /// Creates or adopts a znode, and throws `nodeExists` if an application already has.
-    ///
-    /// - Parameter expectsZnode: Whether to read the znode's `Stat` in the same round trip, because it often exists.
-    func createOrAdopt(
-        _ path: NodePath, data: [UInt8], mode: CreateMode, acl: [ACL], expectsZnode: Bool, mayRepeat: Bool = false
-    ) async throws(ZooKeeperError) -> (path: NodePath, stat: Stat) {
-        let request = Request.create(path, data: data, mode: mode, acl: acl)
-        // An empty container with an open ACL is what a lock creates too, so such a call has nothing to adopt.
-        let isLikeRecipes = mode == .container && data.isEmpty && acl == .sharedOpen
-        let mayAdopt = !mode.isSequential && !isLikeRecipes
-        while true {
-            var reads = ReadsAhead(mayAdopt && expectsZnode ? [.exists(path, watch: nil)] : [])
-            do throws(ZooKeeperError) {
-                let reply = try await perform(request, mayRepeat: mayRepeat) { reads.send(in: $0, deadline: $1) }
-                guard case .created(let created, let stat) = reply else { throw unexpectedResponse(request) }
-                return (created, stat)
-            } catch  where error.code == .nodeExists && mayAdopt {
-                if case .success(.stat(let stat))? = reads.results.current?.first, !PathMark.mayBeMarked(stat) {
-                    throw error
-                }
-                switch try await origin(of: path) {
-                case .missing: continue
-                case .application: throw error
-                case .recipe(let znode) where znode.isAdopted(as: mode): throw error
-                case .recipe(let znode) where znode.mayBeApplications: break
-                case .recipe(let znode):
-                    do throws(ZooKeeperError) {
-                        guard let stat = try await adopt(znode, data: data, mode: mode, acl: acl) else { continue }
-                        return (path, stat)
-                    } catch let denial where denial.code == .notAuthorized && data.isEmpty {
-                        // A lock needs no `write` permission. With nothing to store, the znode can keep its mark.
-                        guard try await needsNoChange(of: path, to: acl) else { throw denial }
-                    }
-                }
-                if mode == .persistent, try await !keep(path) { continue }
-                throw error
-            }
-        }
-    }
-
-    /// Returns whether an adoption with `acl` would leave the znode's ACL as it is.
-    private func needsNoChange(of path: NodePath, to acl: [ACL]) async throws(ZooKeeperError) -> Bool {
-        guard acl != .sharedOpen else { return true }
-        return try await acl.mayBe(self.acl(of: path).acl)
     }
 
     /// Reads who has created a znode. Its data can be large, so that is read only if its `Stat` leaves any doubt.
@@ -82,8 +36,6 @@ extension ZooKeeperClient {
                 let written = try await claim(znode, data: data, mode: mode)
                 if let written { try await apply(acl, toAdopted: znode.path, written, mark: znode.data) }
                 outcome.resolve(.success(written))
-            } catch  where error.code == .noNode {
-                outcome.resolve(.success(nil))
             } catch {
                 outcome.resolve(.failure(error.explainingAdoption(of: znode.path)))
             }
@@ -92,6 +44,26 @@ extension ZooKeeperClient {
             throw ZooKeeperError(.cancelled, operation: "create", path: znode.path).withUnknownOutcome
         }
         return try result.get()
+    }
+
+    /// Stores only the ACL, whose version decides which call adopts the znode. Returns `nil` if it is not this one.
+    /// The mark stays, so that a later call can keep the znode.
+    func adoptAsEmptyContainer(
+        _ znode: MarkedZnode, acl: [ACL], mayRepeat: Bool
+    ) async throws(ZooKeeperError) -> Stat? {
+        let request = Request.setACL(znode.path, acl: acl, version: znode.stat.aversion)
+        do throws(ZooKeeperError) {
+            try await checkContenders(of: znode.path, before: acl)
+            _ = try await perform(request, mayRepeat: mayRepeat)
+            // The reply has no `Stat`, and the new ACL may deny a read.
+            var stat = znode.stat
+            stat.aversion += 1
+            return stat
+        } catch  where error.code == .badVersion {
+            return nil
+        } catch {
+            throw error.explainingAdoption(of: znode.path)
+        }
     }
 
     /// Commits the transaction that decides which call adopts the znode. Returns `nil` if it is not this one.
@@ -108,7 +80,7 @@ extension ZooKeeperClient {
             return nil
         } catch {
             guard let found = try await readBack(znode.path, after: error), found.stat.version > znode.stat.version,
-                found.data == znode.data(afterStoring: data, mode: mode)
+                found.data == znode.data(afterStoring: data)
             else { throw error }
             return found.stat
         }
@@ -184,22 +156,20 @@ extension ZooKeeperError {
         error.failedOperation = nil
         guard code == .notAuthorized else { return error }
         error.operation = "adopt"
-        error.detail =
-            "a lock has created this znode, so the servers delete it with its data and ACL once it is empty; grant the "
-            + "permissions 'create', 'delete' and 'write' on it, and 'admin' to change its ACL, or use another znode"
+        error.detail = MarkedZnode.missingPermission
         return error
     }
 }
 
 extension [ACL] {
-    /// Returns whether a znode with this ACL would show `stored` to a client that lacks the `admin` permission, from which
-    /// the servers hide the hashes of passwords.
-    fileprivate func mayBe(_ stored: [ACL]) -> Bool {
+    /// Returns whether a znode with this ACL could show `stored`. The servers hide the hashes of passwords from a client
+    /// that lacks the `admin` permission.
+    func mayBe(_ stored: [ACL]) -> Bool {
         func matches(_ entry: ACL, _ other: ACL) -> Bool {
             guard entry.permissions == other.permissions else { return false }
             if entry.scheme == ACL.creator.scheme { return other.scheme != ACL.open.scheme }
-            let shownID = entry.scheme == "digest" ? entry.id.prefix { $0 != ":" } + ":x" : entry.id
-            return entry.scheme == other.scheme && shownID == other.id
+            let hiddenID = entry.scheme == "digest" ? entry.id.prefix { $0 != ":" } + ":x" : entry.id
+            return entry.scheme == other.scheme && (other.id == entry.id || other.id == hiddenID)
         }
         return allSatisfy { entry in stored.contains { matches(entry, $0) } }
             && stored.allSatisfy { other in contains { matches($0, other) } }

@@ -35,7 +35,14 @@ extension ZooKeeperClient {
         let mayBeCausedByLock = previous != nil || error.code == .nodeExists || error.code == .notEmpty
         guard mayBeCausedByLock, candidates.first == failed else { throw error }
         transaction.replacements[failed] = try await replacement(for: transaction.original[failed], failingWith: error)
-        guard transaction.replacements[failed] != previous else { throw error }
+        guard transaction.replacements[failed] != previous else {
+            guard case .create = transaction.original[failed], error.code == .notAuthorized else { throw error }
+            // As with any other obstacle to an adoption, the create fails because the znode exists.
+            var conflict = error
+            conflict.code = .nodeExists
+            conflict.detail = MarkedZnode.missingPermission
+            throw conflict
+        }
 
         // The other operations probably concern similar znodes, and each would cost another attempt.
         let others = candidates.dropFirst()

@@ -7,16 +7,16 @@ import ZooKeeperTestKit
 
 /// The cases of adoption that ``AdoptionHistoryTests`` does not reach.
 @Suite(.lightweight) struct AdoptionTests {
-    private let ensemble = MemoryEnsemble(tickTime: .seconds(30), containerCheckInterval: .seconds(86_400))
-    private let shop: [ACL] = [.digest(user: "shop", password: "secret")]
+    let ensemble = MemoryEnsemble(tickTime: .seconds(30), containerCheckInterval: .seconds(86_400))
+    let shop: [ACL] = [.digest(user: "shop", password: "secret")]
 
-    private func withLogin(_ body: (ZooKeeperClient) async throws -> Void) async throws {
+    func withLogin(_ body: (ZooKeeperClient) async throws -> Void) async throws {
         var configuration = MemoryEnsemble.testConfiguration
         configuration.credentials = [.digest(user: "shop", password: "secret")]
         try await ensemble.with(configuration) { try await body($0) }
     }
 
-    private func cleanUp() async { for _ in 0..<4 { await ensemble.deleteEmptyContainers() } }
+    func cleanUp() async { for _ in 0..<4 { await ensemble.deleteEmptyContainers() } }
 
     @Test(arguments: [[ACL.creator], [.readable]]) func adoptionStoresTheCallersDataAndACL(acl: [ACL]) async throws {
         try await withLogin { client in
@@ -99,38 +99,6 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [CreateMode.persistent, .container], [false, true])
-    func ensureExistsNeedsOnlyThePermissionsOfTheLock(mode: CreateMode, passesACL: Bool) async throws {
-        try await withLogin { client in
-            let acl: [ACL] = [.digest([.read, .create, .delete], user: "shop", password: "secret")]
-            try await client.lock("/cart", options: .init(acl: acl)).withLock { _ in }
-            // Neither data nor another ACL can be stored, however often that is tried.
-            for _ in 0..<2 {
-                let ofData = await #expect(throws: ZooKeeperError.self) {
-                    try await client.create("/cart", data: [7], mode: mode)
-                }
-                let ofACL = await #expect(throws: ZooKeeperError.self) {
-                    try await client.ensureExists("/cart", mode: mode, acl: shop)
-                }
-                #expect(ofData?.code == .notAuthorized && ofACL?.code == .notAuthorized)
-            }
-            try await client.ensureExists("/cart", mode: mode, acl: passesACL ? acl : [.open])
-            await cleanUp()
-            #expect(try await (client.exists("/cart") != nil) == (mode == .persistent))
-        }
-    }
-
-    @Test func deleteThatMayNotDeleteTheKeeperNamesThePermission() async throws {
-        try await withLogin { client in
-            try await client.lock("/cart").withLock { _ in }
-            try await client.setACL([ACL([.read, .admin], scheme: "world", id: "anyone")], of: "/cart")
-            let error = await #expect(throws: ZooKeeperError.self) { try await client.delete("/cart") }
-            #expect(error?.code == .notEmpty && error?.detail.contains("'delete'") == true)
-            try await client.setACL([.open], of: "/cart")
-            try await client.delete("/cart")
-        }
-    }
-
     @Test func containerWithoutDataCanStillBeKept() async throws {
         try await withLogin { client in
             try await client.lock("/cart").withLock { _ in
@@ -140,21 +108,6 @@ import ZooKeeperTestKit
             await cleanUp()
             #expect(try await client.get("/cart").data == [7])
             #expect(try await client.acl(of: "/cart").acl == shop)
-        }
-    }
-
-    @Test func onlyAnotherACLNeedsTheAdminPermission() async throws {
-        try await withLogin { client in
-            let acl = [ACL.digest([.create, .delete, .read, .write], user: "shop", password: "secret")]
-            try await client.lock("/till", options: .init(acl: acl)).withLock { _ in }
-            for _ in 0..<2 {
-                await #expect(throws: ZooKeeperError.self) {
-                    try await client.ensureExists("/till", mode: .persistent, acl: acl + [.readable])
-                }
-            }
-            try await client.ensureExists("/till", mode: .persistent, acl: acl)
-            await cleanUp()
-            #expect(try await client.exists("/till") != nil)
         }
     }
 
@@ -194,6 +147,22 @@ import ZooKeeperTestKit
                 return try await group.reduce(into: []) { $0 += $1 }
             }
             #expect(try await client.get("/shop").data == winners)
+        }
+    }
+
+    @Test(arguments: [false, true]) func atMostOneCreateAdoptsAContainerWithoutData(isAdmin: Bool) async throws {
+        try await withLogin { client in
+            let acl = [
+                ACL.digest(isAdmin ? .all : [.read, .write, .create, .delete], user: "shop", password: "secret")
+            ]
+            try await client.lock("/cart", options: .init(acl: acl)).withLock { _ in }
+            let winners = try await withThrowingTaskGroup(of: Bool.self) { group in
+                for _ in 0..<20 {
+                    group.addTask { try await client.createIfMissing("/cart", mode: .container, acl: acl) }
+                }
+                return try await group.reduce(0) { $0 + ($1 ? 1 : 0) }
+            }
+            #expect(winners == (isAdmin ? 1 : 0))
         }
     }
 
