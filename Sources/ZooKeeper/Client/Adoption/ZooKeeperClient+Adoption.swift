@@ -94,9 +94,8 @@ extension ZooKeeperClient {
     ) async throws(ZooKeeperError) {
         guard acl != .sharedOpen else { return }
         do throws(ZooKeeperError) {
-            _ = try await perform(.setACL(path, acl: acl, version: written.aversion), mayRepeat: true)
-        } catch  where error.code == .badVersion {
-            // An earlier attempt has succeeded, or another call has set an ACL since the adoption.
+            // A late adoption as an empty container may have changed the version, but its ACL must not guard this data.
+            _ = try await perform(.setACL(path, acl: acl, version: nil), mayRepeat: true)
         } catch {
             // A repeated request is denied if its first attempt has succeeded and revoked our `admin` permission.
             if error.code == .notAuthorized, let stored = try? await self.acl(of: path).acl, acl.mayBe(stored) {

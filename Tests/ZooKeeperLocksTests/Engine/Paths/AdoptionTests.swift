@@ -67,6 +67,28 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func dataGetsItsOwnACLDespiteAConcurrentEnsureExists() async throws {
+        let ensemble = InterceptedEnsemble(deletesContainers: false)
+        let acl = shop + [.open]
+        try await ensemble.with { writer, writes in
+            try await ensemble.with { other, otherWrites in
+                try await writer.lock("/cart").withLock { _ in }
+                for interceptor in [writes, otherWrites] {
+                    interceptor.setRule { if case .setACL = $0 { .pause } else { .forward } }
+                }
+                let container = Task { try await other.ensureExists("/cart", acl: [.open, .readable]) }
+                try await waitUntil { !otherWrites.held.isEmpty }
+                let creation = Task { try await writer.create("/cart", data: [7], acl: acl) }
+                try await waitUntil { !writes.held.isEmpty }
+                otherWrites.resume()
+                try await container.value
+                writes.resume()
+                _ = try await creation.value
+                #expect(try await writer.acl(of: "/cart").acl == acl)
+            }
+        }
+    }
+
     @Test(arguments: [false, true]) func aclMayExcludeTheCaller(replacesData: Bool) async throws {
         try await withLogin { client in
             let acl: [ACL] = [.digest(user: "billing", password: "other"), .readable]
