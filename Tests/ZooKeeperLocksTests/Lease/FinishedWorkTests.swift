@@ -24,7 +24,8 @@ import ZooKeeperTestKit
             let (once, held, isRejected) = (try client.runOnce("/once"), Promise<Lease>(), Promise<Void>())
             interceptor.setRule {
                 guard Self.writesResult($0) else { return .forward }
-                isRejected.resolve(())
+                // The entry is rejected too, because it writes a start record.
+                if held.current != nil { isRejected.resolve(()) }
                 return .reject(.throttled)
             }
             let call = Task {
