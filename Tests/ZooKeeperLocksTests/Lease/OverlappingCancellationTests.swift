@@ -174,7 +174,8 @@ import ZooKeeperTestKit
         try await MemoryEnsemble().with(MemoryEnsemble.testConfiguration) { client in
             let hasBegun = Promise<Void>()
             let mayFinish = Promise<Void>()
-            let call = Task {
+            // On an actor, the body cannot begin until its caller has installed the handler that forwards a cancellation.
+            let call = Task { @MainActor in
                 try await client.lock("/lock").withLock { _ in
                     hasBegun.resolve(())
                     await mayFinish.value()
