@@ -28,7 +28,7 @@ struct Zklock: ParsableCommand {
             ZOOKEEPER_SERVERS and its other ZOOKEEPER_ variables, or else localhost:2181. For servers that \
             require TLS or SASL, see the options of any subcommand: zklock help run.
             """,
-        version: "zklock 3.0.0-dev",
+        version: "zklock 3.0.0",
         subcommands: [
             RunCommand.self, ElectCommand.self, ListCommand.self, WatchCommand.self, TestCommand.self,
             WaitCommand.self, JobCommand.self, ResultCommand.self, UsageCommand.self, DeadlocksCommand.self,
