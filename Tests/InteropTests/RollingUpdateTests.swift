@@ -123,39 +123,35 @@ struct RollingUpdateTests {
     }
 
     @Test(arguments: [true, false]) func versionsShareANewResultWhileItIsComputed(releaseGoesFirst: Bool) async throws {
-        let release = try #require(Release.tested.last)
         let running = Scenario(
             "running", Step("compute", "a", prints: "computing", finalOutput: "a"),
             Step("follow", "b", prints: "waits", finalOutput: "a"))
-        try await eachVersionReadsDataStoredByTheOther(running, with: (release, releaseGoesFirst))
+        try await eachVersionReadsDataStoredByTheOther(running, with: (.version2, releaseGoesFirst))
     }
 
     /// The first step creates the parent, so that the current version's entry can create the path below it.
     @Test(arguments: [true, false]) func eachVersionContinuesAfterTheOthersCrash(releaseGoesFirst: Bool) async throws {
-        let release = try #require(Release.tested.last)
         let crashed = Scenario(
             "crashed", Step("once", "parent", prints: "parent"), Step("crash", prints: "crashed"),
             Step("request", "a", prints: "a"), Step("request", "b", prints: "a"), Step("remove", prints: "removed 1"),
             Step("request", "c", prints: "c"), Step("request", "d", prints: "c"))
-        try await eachVersionReadsDataStoredByTheOther(crashed, with: (release, releaseGoesFirst))
+        try await eachVersionReadsDataStoredByTheOther(crashed, with: (.version2, releaseGoesFirst))
     }
 
     @Test func rollbackAndAnotherUpgradeRepeatNoWorkOfTheNewRecipes() async throws {
-        let release = try #require(Release.tested.last)
         let rollback = Scenario(
             "rollback", Step("recipes", "1", prints: "job result shard"), Step("recipes", "1", prints: "shard"),
             Step("recipes", "2", prints: "job result shard"), Step("recipes", "3", prints: "job result shard"),
             Step("recipes", "3", prints: "shard"))
-        try await eachVersionReadsDataStoredByTheOther(rollback, with: (release, goesFirst: false))
+        try await eachVersionReadsDataStoredByTheOther(rollback, with: (.version2, goesFirst: false))
     }
 
     /// A failed call deletes a start record without the removal's lock, which only the current removal allows for.
     @Test func releaseDoesNotRemoveTheStartRecordOfACrashedCall() async throws {
-        let release = try #require(Release.tested.last)
         let crashed = Scenario(
             "abandoned", Step("once", "parent", prints: "parent"), Step("crash", prints: "crashed"),
             Step("remove", prints: "removed 0"))
-        try await eachVersionReadsDataStoredByTheOther(crashed, with: (release, goesFirst: true))
+        try await eachVersionReadsDataStoredByTheOther(crashed, with: (.version2, goesFirst: true))
     }
 
     /// Each version rejects another request after a failure and after a result, and lets a retry continue.
@@ -167,22 +163,6 @@ struct RollingUpdateTests {
             Step("request", "e:x", prints: "d"), Step("request", "f:x", prints: "d"),
             Step("request", "g:y", prints: "rejected"))
         try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst))
-    }
-
-    /// The current version takes the first step, and only its calls have fingerprints. 1.0.2 mistakes the mark of the
-    /// result's path for an application's data, and so leaves the removal to the current version.
-    @Test func releaseReadsRecordsWithFingerprints() async throws {
-        let release = try #require(Release.tested.first { $0.version == "1.0.2" })
-        let scenario = Scenario(
-            "fingerprints", Step("fail", "a:a", prints: "failed"), Step("fail", "b", prints: "failed"),
-            Step("request", "b:b", prints: "rejected"), Step("remove", prints: "removed 0"),
-            Step("remove", prints: "removed 1"), Step("remove", prints: "removed 0"),
-            Step("request", "b:b", prints: "b"), Step("request", "c", prints: "b"),
-            Step("request", "c:c", prints: "rejected"), Step("remove", prints: "removed 0"),
-            Step("remove", prints: "removed 1"), Step("remove", prints: "removed 0"),
-            Step("fail", "d:d", prints: "failed"), Step("request", "e", prints: "e"),
-            Step("request", "f:f", prints: "e"))
-        try await eachVersionReadsDataStoredByTheOther(scenario, with: (release, goesFirst: false))
     }
 
     @Test(

@@ -84,10 +84,6 @@ import ZooKeeperLocks
 
     static func configuration(servers: String) -> ZooKeeperClient.Configuration {
         var configuration = ZooKeeperClient.Configuration(servers: servers)
-        // The manual of 1.0 tells applications to select this behaviour, and 2.0.0 ignores it.
-        #if RELEASED_LIBRARY && !WITHOUT_SCHEDULED_JOBS
-        configuration.behaviorVersion = .v4
-        #endif
         configuration.logger.logLevel = .critical
         configuration.sessionTimeout = .seconds(10)
         return configuration
